@@ -781,7 +781,7 @@ paths:
   /quorlite/retry:
     post:
       tags: [cluster]
-      summary: Has this node try to apply an entry that it holds because that has ended its process
+      summary: Has this node try once more to apply the entry that it holds
       operationId: retry
       parameters:
         - name: index

@@ -147,7 +147,7 @@ pub async fn run(mut config: Config) -> Result<(), Error> {
     let mut signals = Signals::install(Arc::clone(&guard)).map_err(machine("handle signals"))?;
     announce(&config);
     let files = allow_many_files();
-    store::share_memory(memory_bytes());
+    config.store.limits.entry_memory_max = store::share_memory(memory_bytes());
     config.limit_readers(files.readers);
     store::keep_free_space(config.store.disk_watermark / 2);
     let backups = Backups::read(&config.backups)?;

@@ -13,12 +13,12 @@
 //! * A statement never runs outside of the transaction that its token names. If that is over, the statement fails.
 //! * The key of a COMMIT is made from the token alone, so that each node that repeats it gets the same answer (D9).
 
-use std::collections::{HashMap, VecDeque};
-use std::fmt;
+use std::collections::{BTreeMap, HashMap, VecDeque};
 use std::str::FromStr;
 use std::sync::atomic::{AtomicU64, Ordering};
 use std::sync::{Arc, Mutex, MutexGuard, PoisonError, Weak};
 use std::time::Duration;
+use std::{fmt, mem};
 
 use auth::Permission;
 use command::entry::AbortTransaction;
@@ -232,7 +232,10 @@ pub struct Sessions {
 
 #[derive(Default)]
 struct SessionTable {
-    open: HashMap<u128, Arc<Session>>,
+    /// Ordered, so that the simulator ends them in the same order each time.
+    open: BTreeMap<u128, Arc<Session>>,
+    /// Whether a task looks for idle transactions.
+    is_watched: bool,
     ended: HashMap<u128, TransactionEnd>,
     /// The numbers in `ended`, the oldest first.
     order: VecDeque<u128>,
@@ -342,21 +345,42 @@ impl Sessions {
         }
     }
 
-    /// Aborts a transaction that has had no request for `idle_max`. Returns the time until the next look; `None` if it is over.
-    fn expire(&self, number: u128, idle_max: Duration) -> Option<Duration> {
-        let session = self.find(number).ok()?;
-        let left = idle_max.saturating_sub(session.idle());
-        if !left.is_zero() {
-            return Some(left);
-        }
-        // A request that takes long is no idle client.
-        let Ok(mut transaction) = session.transaction.try_lock() else {
-            return Some(BUSY_PAUSE);
+    /// Adds a transaction. Returns whether the caller must see to it that idle ones end: nobody does yet.
+    fn begin(&self, number: u128, transaction: Transaction) -> bool {
+        let session = Session {
+            transaction: tokio::sync::Mutex::new(Some(transaction)),
+            last_used: Mutex::new(Instant::now()),
         };
-        transaction.take();
-        let reason = format!("it had no request for {}", duration::text(idle_max));
-        self.end(number, TransactionEnd::Failed(aborted(&reason)));
-        None
+        let mut table = self.table();
+        table.open.insert(number, Arc::new(session));
+        !mem::replace(&mut table.is_watched, true)
+    }
+
+    /// Aborts the transactions that have had no request for `idle_max`. Returns the time until the next look; `None` if none is open.
+    fn expire(&self, idle_max: Duration) -> Option<Duration> {
+        let open: Vec<_> = {
+            let mut table = self.table();
+            table.is_watched = !table.open.is_empty();
+            table
+                .open
+                .iter()
+                .map(|(number, session)| (*number, Arc::clone(session)))
+                .collect()
+        };
+        let next_looks = open.into_iter().map(|(number, session)| {
+            let left = idle_max.saturating_sub(session.idle());
+            if !left.is_zero() {
+                return left;
+            }
+            // A request that takes long is no idle client.
+            if let Ok(mut transaction) = session.transaction.try_lock() {
+                transaction.take();
+                let reason = format!("it had no request for {}", duration::text(idle_max));
+                self.end(number, TransactionEnd::Failed(aborted(&reason)));
+            }
+            BUSY_PAUSE
+        });
+        next_looks.min()
     }
 }
 
@@ -370,14 +394,12 @@ impl Session {
     }
 }
 
-/// Aborts the transaction `number` once it has had no request for `idle_max`.
-async fn expire(service: Weak<Inner>, number: u128, idle_max: Duration) {
-    let mut left = Some(idle_max);
-    while let Some(pause) = left {
+/// Aborts each transaction once it has had no request for `idle_max`, until none is open.
+async fn expire(service: Weak<Inner>, idle_max: Duration) {
+    let mut next_look = Some(idle_max);
+    while let Some(pause) = next_look {
         tokio::time::sleep(pause).await;
-        left = service
-            .upgrade()
-            .and_then(|inner| inner.sessions.expire(number, idle_max));
+        next_look = service.upgrade().and_then(|inner| inner.sessions.expire(idle_max));
     }
 }
 
@@ -455,7 +477,7 @@ impl Service {
     ///
     /// # Errors
     ///
-    /// [`FailureKind::TransactionAborted`] if it was committed.
+    /// [`FailureKind::TransactionAborted`] if it was committed, [`FailureKind::Unknown`] if nobody can tell now.
     pub async fn rollback(&self, caller: &Caller, token: TransactionToken) -> Result<TransactionReply, Error> {
         authorize(caller, Permission::Query)?;
         let end = EndTransaction {
@@ -463,8 +485,7 @@ impl Service {
             is_commit: false,
         };
         match self.on_holder(caller, Operation::End(end)).await {
-            // Without a COMMIT nothing of it takes effect. Its node aborts it when its time is over.
-            Err(error) if error.outcome() != WriteOutcome::Refused => Ok(TransactionReply::default()),
+            Err(error) if error.outcome() != WriteOutcome::Refused => self.undo(caller, token).await,
             served => served.map(|served| served.answer),
         }
     }
@@ -487,9 +508,9 @@ impl Service {
         let served = self.run(&caller, &mut forwarded, RowEncoder::default).await;
         served
             .and_then(|served| transaction_reply(served.answer))
-            .map_err(|error| match error.kind() {
-                FailureKind::TransactionAborted | FailureKind::TransactionConflict => error,
-                _ => Error::new(
+            .map_err(|error| match is_undone(&error) {
+                true => error,
+                false => Error::new(
                     FailureKind::Unknown,
                     format!("the outcome of this COMMIT is not known yet, send it again: {error}"),
                 ),
@@ -513,7 +534,7 @@ impl Service {
                 let lost = |_| Error::new(FailureKind::Unknown, "the COMMIT broke off");
                 committing.await.map_err(lost)??
             }
-            Operation::End(end) => self.rollback_here(end.token).await?,
+            Operation::End(end) => self.rollback_here(caller, end.token).await?,
             Operation::Commit(entry) => {
                 self.check_restoring()?;
                 committed(backend.node.commit_transaction(entry.clone(), caller.timeout).await?)?
@@ -538,6 +559,13 @@ impl Service {
             return Err(Error::new(FailureKind::Unauthorized, text).into());
         }
         let node = &backend.node;
+        if self.0.sessions.table().open.len() >= node.transactions_max() {
+            return Err(Error::new(
+                FailureKind::Busy,
+                "too many transactions are open on this node; try again later",
+            )
+            .into());
+        }
         let counters = begin.counters.unwrap_or_default();
         let mut transaction = node.begin(begin.mode().into(), counters, caller.timeout).await?;
         if let Some(on) = begin.foreign_keys {
@@ -549,14 +577,10 @@ impl Service {
             low: node.draw_load(),
             since_index: node.applied(),
         };
-        let session = Session {
-            transaction: tokio::sync::Mutex::new(Some(transaction)),
-            last_used: Mutex::new(Instant::now()),
-        };
-        let number = token.number();
-        self.0.sessions.table().open.insert(number, Arc::new(session));
-        let idle_max = self.0.options.transaction_idle_max;
-        tokio::spawn(expire(Arc::downgrade(&self.0), number, idle_max));
+        if self.0.sessions.begin(token.number(), transaction) {
+            let idle_max = self.0.options.transaction_idle_max;
+            tokio::spawn(expire(Arc::downgrade(&self.0), idle_max));
+        }
         Ok(TransactionReply {
             token: Some(token),
             counters: Some(counters),
@@ -593,12 +617,7 @@ impl Service {
                 session.touch();
                 let is_over = transaction.aborted().is_some();
                 let error = Error::from(error);
-                if is_over
-                    || matches!(
-                        error.kind(),
-                        FailureKind::TransactionConflict | FailureKind::TransactionAborted
-                    )
-                {
+                if is_over || is_undone(&error) {
                     guard.take();
                     self.0.sessions.end(number, TransactionEnd::Failed(error.clone()));
                 }
@@ -673,26 +692,54 @@ impl Service {
         })
     }
 
-    async fn rollback_here(&self, token: TransactionToken) -> Result<TransactionReply, Error> {
+    async fn rollback_here(&self, caller: &Caller, token: TransactionToken) -> Result<TransactionReply, Error> {
         let number = token.number();
-        match self.0.sessions.find(number) {
+        let end = match self.0.sessions.find(number) {
             Ok(session) => {
-                // Waits for a statement that still runs.
-                let transaction = session.transaction.lock().await.take();
-                let counters = transaction.as_ref().map(Transaction::counters);
-                if let Some(transaction) = transaction {
+                // Waits for a request that still runs. It may be a COMMIT.
+                if let Some(transaction) = session.transaction.lock().await.take() {
+                    let counters = Some(transaction.counters());
                     transaction.rollback();
+                    self.0.sessions.end(number, TransactionEnd::RolledBack);
+                    return Ok(TransactionReply {
+                        counters,
+                        ..TransactionReply::default()
+                    });
                 }
-                self.0.sessions.end(number, TransactionEnd::RolledBack);
-                Ok(TransactionReply {
-                    counters,
-                    ..TransactionReply::default()
-                })
+                self.0.sessions.find(number).err().flatten()
             }
-            Err(Some(end @ TransactionEnd::Committed { .. })) => Err(end.error()),
-            Err(_) => Ok(TransactionReply::default()),
+            Err(end) => end,
+        };
+        match end {
+            Some(end @ TransactionEnd::Committed { .. }) => Err(end.error()),
+            Some(_) => Ok(TransactionReply::default()),
+            None => self.undo(caller, token).await,
         }
     }
+
+    /// Makes sure that a transaction takes no effect which this process does not know. Boxed, since it asks the leader, whose
+    /// operations may be these.
+    fn undo<'a>(
+        &'a self,
+        caller: &'a Caller,
+        token: TransactionToken,
+    ) -> BoxFuture<'a, Result<TransactionReply, Error>> {
+        Box::pin(async move {
+            match self.decide(caller, token).await {
+                Ok(TransactionReply { index, .. }) => Err(TransactionEnd::Committed { index }.error()),
+                Err(error) if is_undone(&error) => Ok(TransactionReply::default()),
+                Err(error) => Err(error),
+            }
+        })
+    }
+}
+
+/// Checks whether an error says that nothing of a transaction took effect.
+fn is_undone(error: &Error) -> bool {
+    matches!(
+        error.kind(),
+        FailureKind::TransactionAborted | FailureKind::TransactionConflict
+    )
 }
 
 /// Returns the caller for an operation that this node sends to the leader, whatever its client wants to be told.

@@ -102,6 +102,21 @@ impl fmt::Display for Failure {
     }
 }
 
+/// The operation of a [`Failure`] of an entry that takes more memory than there is for it.
+pub(crate) const HOLD: &str = "hold in memory";
+
+impl Failure {
+    /// Returns the error of the operation `what`, which has failed because of this.
+    fn error(self, what: &str) -> Error {
+        let (what, message) = (what.to_owned(), self.to_string());
+        match self.is_shortage {
+            true if self.operation == HOLD => Error::NoMemory(self.message),
+            true => Error::Shortage { what, message },
+            false => Error::Node { what, message },
+        }
+    }
+}
+
 type Installed = Vec<(PathBuf, Arc<dyn FileFaults>)>;
 
 /// The watchers, by the folders that they watch.
@@ -271,10 +286,7 @@ pub(crate) fn take_shortage() -> Option<Failure> {
 /// Returns `error` of the operation `what`, or the shortage behind it, if one was seen on this thread since [`forget`].
 pub(crate) fn explain(what: &str, error: Error) -> Error {
     match take_shortage() {
-        Some(shortage) => Error::Shortage {
-            what: what.to_owned(),
-            message: shortage.to_string(),
-        },
+        Some(shortage) => shortage.error(what),
         None => error,
     }
 }
@@ -288,14 +300,9 @@ pub(crate) fn forget() {
 ///
 /// # Errors
 ///
-/// [`Error::Node`] for a defect; [`Error::Shortage`] for a failure that can be waited out.
+/// [`Error::Node`] for a defect; [`Error::Shortage`] and [`Error::NoMemory`] for failures that can be waited out.
 pub(crate) fn check(what: &str) -> Result<(), Error> {
-    let Some(failure) = FAILURE.take() else { return Ok(()) };
-    let (what, message) = (what.to_owned(), failure.to_string());
-    Err(match failure.is_shortage {
-        true => Error::Shortage { what, message },
-        false => Error::Node { what, message },
-    })
+    FAILURE.take().map_or(Ok(()), |failure| Err(failure.error(what)))
 }
 
 /// Bytes that a thread may add to files between two queries of the free space.

@@ -34,6 +34,9 @@ pub enum Error {
         /// Description of what there is too little of.
         message: String,
     },
+    /// The entry to be applied takes more memory than this node has for it.
+    #[error("{0}")]
+    NoMemory(String),
     /// The cluster uses extensions that this node does not have. Nothing is applied until the node is started with them.
     #[error("this node lacks extensions that the cluster uses: {missing}")]
     NoExtension {
@@ -152,6 +155,7 @@ impl Error {
             }
             Self::Node { .. }
             | Self::Shortage { .. }
+            | Self::NoMemory(_)
             | Self::NoExtension { .. }
             | Self::Held { .. }
             | Self::Poisoned { .. }
@@ -170,7 +174,7 @@ impl Error {
     /// is held back.
     pub fn may_succeed_later(&self) -> bool {
         match self {
-            Self::Shortage { .. } | Self::NoExtension { .. } | Self::Held { .. } => true,
+            Self::Shortage { .. } | Self::NoMemory(_) | Self::NoExtension { .. } | Self::Held { .. } => true,
             Self::Io { source, .. } => disk::is_shortage(source),
             Self::Node { .. }
             | Self::Poisoned { .. }
@@ -209,6 +213,7 @@ impl Error {
             Self::Foreign { .. }
             | Self::Node { .. }
             | Self::Shortage { .. }
+            | Self::NoMemory(_)
             | Self::NoExtension { .. }
             | Self::Held { .. }
             | Self::Poisoned { .. }

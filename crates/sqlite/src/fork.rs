@@ -25,6 +25,7 @@ use std::sync::{Arc, Weak};
 use command::request::{Kind, SessionCounters, Statement, StatementResult};
 use command::rows::CellRef;
 use parking_lot::Mutex;
+use rusqlite::config::DbConfig;
 use rusqlite::{Connection, OpenFlags, ffi};
 
 use crate::disk::{self, Failure};
@@ -67,8 +68,6 @@ const SCHEMA_VERSION_AT: usize = 40;
 pub struct ForkLimits {
     /// Most forks open at once.
     pub open_max: usize,
-    /// Most connections kept for the next forks.
-    pub idle_max: usize,
     /// Bytes that a fork may write beyond its page cache. The first MiB is in memory, the rest in a temporary file.
     pub wal_bytes_max: u64,
 }
@@ -77,7 +76,6 @@ impl Default for ForkLimits {
     fn default() -> Self {
         Self {
             open_max: 256,
-            idle_max: 16,
             wal_bytes_max: 1 << 30,
         }
     }
@@ -113,7 +111,10 @@ pub struct ForkPool {
 
 #[derive(Default)]
 struct PoolState {
+    /// Connections for the next forks. The one that was used last is taken first.
     idle: Vec<ForkConnection>,
+    /// Lowest number of them since the last [`ForkPool::trim`].
+    idle_min: usize,
     /// Number of forks that are open.
     open: usize,
     snapshots: Vec<Weak<Snapshot>>,
@@ -173,8 +174,21 @@ impl ForkPool {
 
     /// Replaces the connections that wait for the next forks. Call it after an ANALYZE: they would plan by the old statistics.
     pub fn clear(&self) {
-        // They are closed when the next fork is opened: here they would leave failures that apply takes for its own.
+        // They are closed when the next fork is opened: apply, which calls this, has no time for it.
         self.state.lock().cleared += 1;
+    }
+
+    /// Closes the connections that no fork has needed since the last call, except for one. Call it every few seconds.
+    pub fn trim(&self) {
+        let unneeded: Vec<_> = {
+            let mut state = self.state.lock();
+            let count = state.idle_min.saturating_sub(1);
+            let unneeded = state.idle.drain(..count).collect();
+            state.idle_min = state.idle.len();
+            unneeded
+        };
+        // Closing may touch the disk: outside the lock.
+        drop(unneeded);
     }
 
     /// Returns the number of open forks.
@@ -189,7 +203,9 @@ impl ForkPool {
         loop {
             let (idle, cleared) = {
                 let mut state = self.state.lock();
-                (state.idle.pop()?, state.cleared)
+                let idle = state.idle.pop()?;
+                state.idle_min = state.idle_min.min(state.idle.len());
+                (idle, state.cleared)
             };
             if idle.generation.number() == generation && idle.revision == revision && idle.cleared == cleared {
                 return Some(idle);
@@ -204,10 +220,7 @@ impl ForkPool {
 }
 
 /// The place of an open fork among those that may be open.
-struct Place {
-    pool: Arc<Mutex<PoolState>>,
-    idle_max: usize,
-}
+struct Place(Arc<Mutex<PoolState>>);
 
 impl Place {
     fn take(pool: &Arc<Mutex<PoolState>>, limits: &ForkLimits) -> Result<Self, Error> {
@@ -217,15 +230,12 @@ impl Place {
         }
         state.open += 1;
         drop(state);
-        Ok(Self {
-            pool: Arc::clone(pool),
-            idle_max: limits.idle_max,
-        })
+        Ok(Self(Arc::clone(pool)))
     }
 
     fn give_back(&self, connection: ForkConnection) {
-        let mut state = self.pool.lock();
-        if state.idle.len() < self.idle_max && state.cleared == connection.cleared {
+        let mut state = self.0.lock();
+        if state.cleared == connection.cleared {
             state.idle.push(connection);
         } else {
             drop(state);
@@ -236,7 +246,7 @@ impl Place {
 
 impl Drop for Place {
     fn drop(&mut self) {
-        self.pool.lock().open -= 1;
+        self.0.lock().open -= 1;
     }
 }
 
@@ -335,6 +345,10 @@ fn open_pin(path: &Path) -> Result<CachedConnection, Error> {
     connection
         .busy_timeout(READER_BUSY)
         .map_err(Error::sqlite("set the busy timeout"))?;
+    // A read-only connection cannot even try a checkpoint: its file refuses the lock.
+    connection
+        .set_db_config(DbConfig::SQLITE_DBCONFIG_NO_CKPT_ON_CLOSE, true)
+        .map_err(Error::sqlite("configure a snapshot"))?;
     open::pragma(&connection, "cache_size", SNAPSHOT_CACHE_PAGES)?;
     Ok(CachedConnection::new(connection, 4))
 }

@@ -384,16 +384,15 @@ impl<'v> Views<'v> {
 /// Bytes that a read may take before it needs a share of the memory for reads, and the size of each share.
 const READ_STEP_BYTES: i64 = 1 << 20;
 
-/// Percentages of this machine's memory for all reads together, and for apply.
+/// Percentages of this machine's memory for all reads together, and for an entry that is applied.
 const READS_PERCENT: u64 = 20;
-const APPLY_PERCENT: u64 = 60;
+const ENTRY_PERCENT: u64 = 50;
 
 /// Least memory for reads, and for apply, on a small machine.
 const SHARE_BYTES_MIN: u64 = 64 << 20;
 
 static READS_MAX: AtomicI64 = AtomicI64::new(i64::MAX);
 static READS_TAKEN: AtomicI64 = AtomicI64::new(0);
-static APPLY_MAX: AtomicI64 = AtomicI64::new(i64::MAX);
 
 thread_local! {
     static ACCOUNT: Account = const {
@@ -410,14 +409,15 @@ thread_local! {
     static LONG_VALUES: RefCell<LongValues> = const { RefCell::new(LongValues { held: Vec::new(), bytes: 0, max: 0 }) };
 }
 
-/// Divides the memory of this machine, or of its container, between reads and apply. Without this call there is no limit.
-pub fn share_memory(bytes: u64) {
+/// Divides the memory of this machine, or of its container, between reads and apply. Without this call reads have no limit. Returns
+/// [`Limits::entry_memory_max`].
+pub fn share_memory(bytes: u64) -> i64 {
     let part = |percent: u64| {
         let part = (bytes / 100 * percent).max(SHARE_BYTES_MIN);
         i64::try_from(part).unwrap_or(i64::MAX)
     };
     READS_MAX.store(part(READS_PERCENT), Relaxed);
-    APPLY_MAX.store(part(APPLY_PERCENT), Relaxed);
+    part(ENTRY_PERCENT)
 }
 
 /// Limits the memory that SQLite takes on this thread, until this is dropped: measured for reads, computed for writes.
@@ -425,7 +425,7 @@ pub fn share_memory(bytes: u64) {
 /// ```text
 ///  read    more than its share of this node's memory for reads              ──► the read fails
 ///  write   the long values that a statement holds at once, by their length  ──► the statement fails, on every node (D13)
-///          more than this node's memory for apply, for whatever purpose     ──► apply waits, as for room on a disk (D4)
+///          more than this node's memory for a write, for whatever purpose   ──► apply waits, as for room on a disk (D4)
 /// ```
 ///
 /// Measured memory never decides the result of a write: caches and batches differ between nodes (D3). Allocations for values do
@@ -440,9 +440,9 @@ impl Accounting {
         Self::begin(true, READ_STEP_BYTES)
     }
 
-    /// Begins a write, which has to wait when it takes more memory than there is for apply.
-    pub(crate) fn write() -> Self {
-        Self::begin(false, APPLY_MAX.load(Relaxed))
+    /// Begins a write, which has to wait when it takes more than `bytes_max` of memory.
+    pub(crate) fn write(bytes_max: i64) -> Self {
+        Self::begin(false, bytes_max)
     }
 
     fn begin(is_read: bool, granted: i64) -> Self {
@@ -489,10 +489,10 @@ impl Account {
     fn request(&self, used: i64) -> bool {
         if !self.is_read.get() {
             disk::note(Failure {
-                operation: "allocate",
+                operation: disk::HOLD,
                 path: None,
                 message: format!(
-                    "the entry takes more than {} MB of memory, which is all that this node has for writes",
+                    "it takes more than {} MB of memory, which is all that this node has for a write",
                     self.granted.get() >> 20
                 ),
                 is_shortage: true,

@@ -75,10 +75,13 @@ pub struct Limits {
     pub stored_bytes_max: u64,
     /// Time that an entry may take on the leader, which then has it skipped: steps say little about statements that work on virtual
     /// tables, or on long values. A `db_timeout` allows three times as long. Changes of the schema are not bounded.
-    pub statement_time_max: Duration,
+    pub entry_time_max: Duration,
     /// Bytes of long values that a statement of a write may hold in memory at once: as many as the smallest node has room for
     /// (docs/operations.md).
     pub held_bytes_max: u64,
+    /// Bytes of memory that an entry may take on this node, however it uses them. One that needs more waits, and the leader has it
+    /// skipped if no voter has the memory.
+    pub entry_memory_max: i64,
     /// Bytes of the schema that the changes of one write request may have read anew: SQLite reads all of it after each change. The
     /// default takes some seconds.
     pub schema_bytes_max: u64,
@@ -94,8 +97,9 @@ impl Default for Limits {
             // As many as `db_timeout=1s` allows.
             steps_max: 100_000_000,
             stored_bytes_max: 1_000_000_000,
-            statement_time_max: Duration::from_secs(30),
+            entry_time_max: Duration::from_secs(30),
             held_bytes_max: 320 << 20,
+            entry_memory_max: i64::MAX,
             schema_bytes_max: 200_000_000,
             reply_bytes_max: 32 << 20,
         }

@@ -48,7 +48,7 @@ fn write(sql: &str) -> WriteRequest {
 #[test]
 fn a_read_fails_and_a_write_waits_where_memory_is_short() {
     // The least that each may have: 64 MiB.
-    limits::share_memory(0);
+    let entry_memory_max = limits::share_memory(0);
     let dir = tempfile::tempdir().unwrap();
     // As a node does first of all.
     Extensions::open(Vec::new(), dir.path()).unwrap();
@@ -57,6 +57,7 @@ fn a_read_fails_and_a_write_waits_where_memory_is_short() {
         limits: Limits {
             // Nothing but what is measured counts.
             held_bytes_max: u64::MAX,
+            entry_memory_max,
             ..Limits::default()
         },
         ..Options::default()

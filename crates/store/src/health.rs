@@ -193,7 +193,7 @@ impl ReplicaHealth {
         state.peers.get(&peer).is_some_and(|report| report.quarantine.is_some())
     }
 
-    /// Returns whether `peer` reported that it holds an entry that has ended its process.
+    /// Returns whether `peer` reported that it holds an entry that it cannot apply.
     pub(crate) fn holds_entry(&self, peer: NodeId) -> bool {
         let state = self.state.lock();
         state.peers.get(&peer).is_some_and(|report| report.held.is_some())

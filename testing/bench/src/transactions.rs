@@ -22,6 +22,8 @@ const WARMUP: Duration = Duration::from_millis(500);
 struct Counts {
     /// Times of the committed ones in milliseconds, from the first BEGIN to the answer of the COMMIT.
     times_ms: Vec<f64>,
+    /// Times of their requests in milliseconds: BEGIN, the read, both writes, COMMIT.
+    steps_ms: [Vec<f64>; 5],
     /// Attempts that ended in a conflict.
     conflicts: u64,
 }
@@ -52,17 +54,23 @@ pub fn run(address: &str, mode: &str, clients: u64, time: Duration) -> anyhow::R
         for client in running {
             let counts = client.await??;
             all.times_ms.extend(counts.times_ms);
+            for (all, steps) in all.steps_ms.iter_mut().zip(counts.steps_ms) {
+                all.extend(steps);
+            }
             all.conflicts += counts.conflicts;
         }
         anyhow::Ok(all)
     })?;
     ensure!(!counts.times_ms.is_empty(), "no transaction was committed");
-    counts.times_ms.sort_by(f64::total_cmp);
-    let at = |share: f64| counts.times_ms[((counts.times_ms.len() - 1) as f64 * share) as usize];
+    let at = |times: &mut Vec<f64>, share: f64| {
+        times.sort_by(f64::total_cmp);
+        times[((times.len() - 1) as f64 * share) as usize]
+    };
     let figures = json!({
         "per_s": counts.times_ms.len() as f64 / time.as_secs_f64(),
-        "p50_ms": at(0.5),
-        "p99_ms": at(0.99),
+        "p50_ms": at(&mut counts.times_ms, 0.5),
+        "p99_ms": at(&mut counts.times_ms, 0.99),
+        "steps_p50_ms": counts.steps_ms.each_mut().map(|times| at(times, 0.5)),
         "conflicts": counts.conflicts,
     });
     Ok(writeln!(std::io::stdout(), "{figures}")?)
@@ -84,7 +92,12 @@ async fn work(address: String, mode: String, number: u64, window: Window) -> any
         }
         let ended = Instant::now();
         if ended >= window.start && ended < window.end {
-            counts.times_ms.push((ended - began).as_secs_f64() * 1e3);
+            let ms = |from: Instant, to: Instant| (to - from).as_secs_f64() * 1e3;
+            counts.times_ms.push(ms(began, ended));
+            let sent = connection.answered_at.windows(2);
+            for (times, step) in counts.steps_ms.iter_mut().zip(sent) {
+                times.push(ms(step[0], step[1]));
+            }
         }
     }
     Ok(counts)
@@ -93,6 +106,7 @@ async fn work(address: String, mode: String, number: u64, window: Window) -> any
 /// Moves one unit between two accounts. Returns false if the transaction has ended in a conflict.
 async fn transfer(connection: &mut Connection, mode: &str, giver: u64, taker: u64) -> anyhow::Result<bool> {
     connection.token.clear();
+    connection.answered_at = vec![Instant::now()];
     let begin = json!({ "mode": mode }).to_string();
     let Some(begun) = connection.post("/db/transaction", &begin).await? else {
         return Ok(false);
@@ -123,6 +137,8 @@ struct Connection {
     stream: TcpStream,
     address: String,
     token: String,
+    /// Times of the BEGIN and of the answers since.
+    answered_at: Vec<Instant>,
     received: Vec<u8>,
 }
 
@@ -134,6 +150,7 @@ impl Connection {
             stream,
             address,
             token: String::new(),
+            answered_at: Vec::new(),
             received: Vec::new(),
         })
     }
@@ -160,6 +177,7 @@ impl Connection {
                 break (head_end, head_end + length);
             }
         };
+        self.answered_at.push(Instant::now());
         let body = &self.received[head_end..body_end];
         match self.received.get(9..12) {
             Some(b"200") => {

@@ -51,7 +51,7 @@ impl Upkeep {
         if machines.iter().any(|machine| machine.tells_of_rot(reason)) {
             return Some("databases lost with their WAL");
         }
-        if reason.contains("has ended this node's process") {
+        if reason.contains("cannot apply entry") {
             return Some("held entries ended by another's database");
         }
         let is_torn = reason.contains(TORN) && machines.iter().any(Machine::may_have_torn_load);

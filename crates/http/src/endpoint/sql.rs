@@ -84,7 +84,7 @@ async fn execute(request: &mut ApiRequest) -> ApiResponse {
         sql.statements.len(),
     );
     if let Some(token) = transaction {
-        return Box::pin(transaction::run(request, token, sql.statements, Kind::Execute)).await;
+        return Box::pin(transaction::run(request, token, sql, Kind::Execute)).await;
     }
     let warnings = warnings(request, &sql.statements);
     match request.service().execute(&request.caller, sql).await {
@@ -110,7 +110,10 @@ async fn query(request: &mut ApiRequest) -> ApiResponse {
     );
     match transaction::of(request) {
         Ok(None) => {}
-        Ok(Some(token)) => return Box::pin(transaction::run(request, token, sql.statements, Kind::Request)).await,
+        Ok(Some(_)) if sql.statements.iter().any(writes) => {
+            return ApiResponse::failure(StatusCode::BAD_REQUEST, WRITE_THROUGH_READ);
+        }
+        Ok(Some(token)) => return Box::pin(transaction::run(request, token, sql, Kind::Request)).await,
         Err(response) => return *response,
     }
     let (style, began) = (request.params.style(), request.caller.began);
@@ -120,6 +123,15 @@ async fn query(request: &mut ApiRequest) -> ApiResponse {
         Ok(served) => served_by(request, ApiResponse::json(served.answer), served.by.as_deref()),
         Err(error) => failed(request, &error),
     }
+}
+
+const WRITE_THROUGH_READ: &str = "attempt to change database via query operation: send the writes of a transaction to /db/execute or \
+                                  /db/request";
+
+/// Checks whether a statement begins as writes do.
+fn writes(statement: &Statement) -> bool {
+    const VERBS: [&str; 7] = ["insert", "replace", "update", "delete", "create", "drop", "alter"];
+    sql::begins_with(&statement.sql, &VERBS)
 }
 
 /// Reads the queries of a request: from `q`, or from the body.
@@ -157,7 +169,7 @@ async fn mixed(request: &mut ApiRequest) -> ApiResponse {
     );
     match transaction::of(request) {
         Ok(None) => {}
-        Ok(Some(token)) => return Box::pin(transaction::run(request, token, sql.statements, Kind::Request)).await,
+        Ok(Some(token)) => return Box::pin(transaction::run(request, token, sql, Kind::Request)).await,
         Err(response) => return *response,
     }
     let warnings = warnings(request, &sql.statements);

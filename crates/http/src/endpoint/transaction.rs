@@ -7,13 +7,13 @@
 //! ```
 
 use bytes::Bytes;
-use command::request::{Changes, Kind, OutcomeKind, Statement, StatementResult, WriteReply};
+use command::request::{Changes, Kind, OutcomeKind, StatementResult, WriteReply};
 use command::sql::words;
 use hyper::StatusCode;
 use hyper::header::HeaderName;
 use serde::Deserialize;
 use service::session::{BeginTransaction, TransactionMode, TransactionReply, TransactionToken};
-use service::{Error, FailureKind, Permission, Served};
+use service::{Error, FailureKind, Permission, Served, Sql};
 
 use crate::endpoint::{POST, sql};
 use crate::json::writer::{Pretty, Writer};
@@ -36,6 +36,9 @@ static TRANSACTION: HeaderName = HeaderName::from_static("x-quorlite-transaction
 /// The error for a body that is no begin of a transaction.
 const MODES: &str = "expected {\"mode\": MODE}, where MODE is one of deferred (the default), write, concurrent and read; \"foreign_keys\": true or \
      false may be added";
+
+const KEYED: &str =
+    "an idempotency key has no effect on a statement of a transaction: without an answer, roll back and run it again";
 
 /// The body of a begin.
 #[derive(Debug, Default, Deserialize)]
@@ -138,7 +141,11 @@ pub fn of(request: &ApiRequest) -> Result<Option<TransactionToken>, Box<ApiRespo
 
 /// Runs statements in a transaction, with the results of `/db/execute` or `/db/request`. COMMIT and ROLLBACK end it if they
 /// come alone.
-pub async fn run(request: &ApiRequest, token: TransactionToken, statements: Vec<Statement>, kind: Kind) -> ApiResponse {
+pub async fn run(request: &ApiRequest, token: TransactionToken, sql: Sql, kind: Kind) -> ApiResponse {
+    if sql.key.is_some() {
+        return ApiResponse::failure(StatusCode::BAD_REQUEST, KEYED);
+    }
+    let statements = sql.statements;
     let (service, caller) = (request.service(), &request.caller);
     let only = match statements.as_slice() {
         [only] => ending(&only.sql),

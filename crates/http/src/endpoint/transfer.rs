@@ -20,7 +20,7 @@ use service::transfer::{ArchivedEntry, Source, WantedEntries};
 use service::{Boot, Error, FailureKind, Load, Permission, is_database};
 use xxhash_rust::xxh3::Xxh3;
 
-use crate::endpoint::{GET, POST, sql};
+use crate::endpoint::{GET, POST, sql, transaction};
 use crate::json::writer;
 use crate::request::{ApiRequest, Params, Pieces, Utf8, client_key};
 use crate::response::{self, ApiResponse};
@@ -191,6 +191,10 @@ const REMOTE: &str = "remote node failed to load: ";
 /// Loads a database on every node.
 async fn load(request: &mut ApiRequest) -> ApiResponse {
     request.count(|requests| &requests.loads);
+    if !matches!(transaction::of(request), Ok(None)) {
+        let text = "a load cannot be part of a transaction: it takes effect by itself";
+        return ApiResponse::failure(StatusCode::BAD_REQUEST, text);
+    }
     let mut pieces = Pieces::new(request.body.take());
     let response = take(request, &mut pieces).await.unwrap_or_else(|response| *response);
     if !response.status.is_redirection() && response.status != StatusCode::INSUFFICIENT_STORAGE {

@@ -140,6 +140,21 @@ async fn a_lost_transaction_is_aborted() {
 }
 
 #[tokio::test]
+async fn a_rollback_says_if_it_comes_too_late() {
+    let client = Client::start(options()).await;
+    let token = client.begin(TransactionMode::Write).await;
+    client.transact(token, INSERT).await.unwrap();
+    client.commit(token).await.unwrap();
+    let late = client.service().rollback(&client.caller, token).await.unwrap_err();
+    assert!(late.to_string().contains("committed already"), "{late}");
+    // As after a restart: only the log can tell.
+    client.service().sessions().table().ended.clear();
+    let late = client.service().rollback(&client.caller, token).await.unwrap_err();
+    assert!(late.to_string().contains("committed already"), "{late}");
+    assert_eq!(client.count().await, 1);
+}
+
+#[tokio::test]
 async fn a_transaction_without_requests_is_aborted() {
     let client = Client::start(Options {
         transaction_idle_max: Duration::from_millis(1),

@@ -112,11 +112,15 @@ impl CachedConnection {
         let is_cached = sql.len() <= CACHED_TEXT_BYTES_MAX;
         let (raw, tail) = self.prepare_raw(sql, is_cached)?;
         let key = (is_cached && tail.is_empty()).then(|| Arc::from(sql));
-        let statement = raw.map(|raw| Statement {
+        let mut statement = raw.map(|raw| Statement {
             cached_connection: self,
             raw: Some(raw),
             key,
         });
+        if let Some(statement) = statement.as_mut().filter(|statement| statement.is_explain()) {
+            // SQLite does not notice that the schema has changed since, and would explain the old program.
+            statement.release();
+        }
         Ok((statement, tail))
     }
 

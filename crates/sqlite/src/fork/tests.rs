@@ -9,6 +9,7 @@ use command::request::{Kind, OutcomeKind, SessionCounters, Statement, Value, Wri
 use rusqlite::Connection;
 
 use super::{Fork, ForkError, ForkLimits, ForkOptions, ForkPool, RunLimits, ShownResult};
+use crate::disk;
 use crate::generations::GenerationStore;
 use crate::open::Options;
 use crate::read::pool::{Readers, ReadersOptions};
@@ -376,6 +377,23 @@ fn a_fork_that_was_given_up_runs_nothing_more() {
     assert_eq!(database.pool.give_up_before(database.index), 0);
     assert_eq!(database.pool.give_up_before(database.index + 1), 1);
     drop(young);
+}
+
+#[test]
+fn connections_that_nobody_needs_are_closed() {
+    let database = Database::new();
+    let idle = || database.pool.state.lock().idle.len();
+    drop((database.begin(), database.begin(), database.begin()));
+    assert_eq!(idle(), 3);
+    database.pool.trim();
+    assert_eq!(idle(), 3, "all were in use since the last call");
+    drop((database.begin(), database.begin()));
+    database.pool.trim();
+    assert_eq!(idle(), 3, "one was not, and one always stays");
+    disk::forget();
+    database.pool.trim();
+    assert_eq!(idle(), 1);
+    disk::check("close connections").unwrap();
 }
 
 #[test]

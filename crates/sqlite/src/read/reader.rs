@@ -30,7 +30,7 @@ use crate::ffi::file::WalState;
 use crate::ffi::statement::{CachedConnection, Control, Statement, StatementError, Step};
 use crate::limits::{self, Accounting};
 use crate::open::READER_BUSY;
-use crate::read::authorizer::{self, Class, Denied, Guard, StatementDescription, Unprepared};
+use crate::read::authorizer::{self, Class, Denied, Guard, Prepared, StatementDescription, Unprepared};
 use crate::read::inline::StatementProfiles;
 use crate::read::scheduler::{self, QueryScheduler};
 use crate::write::values::{Bindings, Got};
@@ -413,7 +413,18 @@ impl Reader {
         if sql.is_empty() {
             return Ok((None, ""));
         }
-        match self.guard.prepare(&self.cached_connection, sql) {
+        let mut prepared = self.guard.prepare(&self.cached_connection, sql);
+        let is_explain = |prepared: &Prepared<'_, '_>| prepared.statement.as_ref().is_some_and(Statement::is_explain);
+        if prepared.as_ref().is_ok_and(is_explain) {
+            drop(prepared);
+            // SQLite notices a change of the schema only when a statement runs, and an explained one does not.
+            let looked = self
+                .guard
+                .own(|| self.connection().execute_batch("SELECT 1 FROM sqlite_schema LIMIT 1"));
+            looked.map_err(|error| Halt::Statement(error.into()))?;
+            prepared = self.guard.prepare(&self.cached_connection, sql);
+        }
+        match prepared {
             Ok(prepared) => {
                 let ready = prepared.statement.map(|statement| Ready {
                     is_write: authorizer::is_write(&statement, prepared.is_pragma),

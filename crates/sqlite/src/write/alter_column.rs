@@ -133,7 +133,8 @@ impl<'q> AlterColumn<'q> {
             };
             let (_, probe) = probe.replace(&table.text).map_err(StatementError::new)?;
             table.set_text(&probe)?;
-            let has_older_rows = table.has_row(&format!("{column} IS {PROBE}"))?;
+            // SQLite reads an index for a table without rowids, whatever it is told. Its values are no defaults.
+            let has_older_rows = table.has_no_rowids() || table.has_row(&format!("{column} IS {PROBE}"))?;
             if has_older_rows {
                 table.set_text(&table.text)?;
                 table.store(&column, "1")?;
@@ -240,7 +241,7 @@ struct Table<'e, 'c> {
     text: String,
 }
 
-/// What SQLite knows of a column.
+/// A column as SQLite knows it.
 struct Column {
     kind: String,
     is_not_null: bool,
@@ -282,10 +283,25 @@ impl<'e, 'c> Table<'e, 'c> {
     fn set_text(&self, text: &str) -> Result<(), Error> {
         open_schema(self.engine, true)?;
         let values = [CellRef::Text(&self.plain_name), CellRef::Text(text.as_bytes())];
-        let set = self.engine.own_with(SET_TEXT, &values);
+        let set = self.engine.own_with(SET_TEXT, &values).and_then(|()| self.announce());
         open_schema(self.engine, false)?;
         set?;
         self.engine.reload_schema(StatementFlags::SCHEMA)
+    }
+
+    /// Has other connections read the schema again.
+    fn announce(&self) -> Result<(), Error> {
+        self.engine.ours("raise the schema's version", |connection| {
+            let mut version = 0;
+            system_tables::visit(connection, "PRAGMA schema_version", &[], |row| {
+                if let [CellRef::Integer(found)] = row {
+                    version = *found;
+                }
+            })?;
+            // A number of 32 bits, which may begin anew.
+            let next = (version as i32).wrapping_add(1);
+            system_tables::run(connection, &format!("PRAGMA schema_version={next}"), &[])
+        })
     }
 
     fn column(&self, name: &str) -> Result<Column, Stopped> {
@@ -310,7 +326,17 @@ impl<'e, 'c> Table<'e, 'c> {
         Ok(column.ok_or_else(|| StatementError::new(format!("no such column: \"{name}\"")))?)
     }
 
-    /// Checks whether a row has this property, by the rows themselves and not by an index.
+    fn has_no_rowids(&self) -> bool {
+        let mut words = sql::words(&self.text);
+        while let Some(word) = words.next() {
+            if word.eq_ignore_ascii_case("WITHOUT") && words.accept("ROWID") {
+                return true;
+            }
+        }
+        false
+    }
+
+    /// Checks whether a row has this property, by the rows themselves and not by an index, if the table has rowids.
     fn has_row(&self, property: &str) -> Result<bool, StatementError> {
         let sql = format!("SELECT 1 FROM {} NOT INDEXED WHERE {property} LIMIT 1", self.name);
         let mut is_found = false;

@@ -61,8 +61,8 @@ pub(crate) struct Budget {
     /// Set when the steps of the running statement count.
     is_counted: AtomicBool,
     ticks_left: AtomicU64,
-    /// See [`open::Limits::statement_time_max`]; in microseconds.
-    statement_us_max: AtomicU64,
+    /// See [`crate::Limits::entry_time_max`]; in microseconds.
+    entry_us_max: AtomicU64,
     /// Steps that the running write was granted.
     steps: AtomicU64,
     is_exhausted: AtomicBool,
@@ -91,7 +91,7 @@ impl Budget {
     /// Sets the least time that a statement may take on the leader.
     pub(crate) fn bound_time(&self, time_max: Duration) {
         let us = u64::try_from(time_max.as_micros()).unwrap_or(u64::MAX);
-        self.statement_us_max.store(us, Relaxed);
+        self.entry_us_max.store(us, Relaxed);
     }
 
     /// Sets the budget of a write: `steps`, rounded up to whole ticks, and bytes in proportion, but at least
@@ -129,8 +129,7 @@ impl Budget {
         self.is_counted.store(flags.has_budget(), Relaxed);
         if !flags.has(StatementFlags::INDIVISIBLE) {
             let us = (self.steps.load(Relaxed) / STEPS_PER_US).saturating_mul(SLOWNESS_MAX);
-            self.interrupt
-                .set_statement_us_max(us.max(self.statement_us_max.load(Relaxed)));
+            self.interrupt.set_entry_us_max(us.max(self.entry_us_max.load(Relaxed)));
         }
         self.holds_too_much.store(false, Relaxed);
         if flags.has_budget() {
@@ -142,7 +141,7 @@ impl Budget {
     /// Ends the user's statement.
     pub(super) fn end(&self) {
         self.is_running.store(false, Relaxed);
-        self.interrupt.set_statement_us_max(0);
+        self.interrupt.set_entry_us_max(0);
         self.holds_too_much.store(limits::end_long_values(), Relaxed);
     }
 

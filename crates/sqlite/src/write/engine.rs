@@ -30,6 +30,8 @@ use crate::{disk, limits, system_tables};
 const VIRTUAL_TABLES: &str = "SELECT lower(name), lower(sql) FROM sqlite_schema \
                               WHERE type='table' AND lower(substr(sql, 1, 20))='create virtual table'";
 const TABLES: &str = "SELECT lower(name) FROM sqlite_schema WHERE type='table'";
+const DEFERRED_KEYS: &str =
+    "SELECT 1 FROM sqlite_schema WHERE type='table' AND lower(sql) LIKE '%initially%deferred%' LIMIT 1";
 const SHADOW_TABLES: &str = "SELECT lower(name) FROM pragma_table_list WHERE schema='main' AND type='shadow'";
 const OWN_REFERENCES: &str = "SELECT 1 FROM sqlite_schema AS s, pragma_foreign_key_list(s.name) AS f \
                               WHERE s.type='table' AND (lower(substr(f.\"table\", 1, 15))='sqlite_quorlite' \
@@ -196,6 +198,7 @@ impl<'a> Engine<'a> {
         self.own(match (setting, on) {
             // The PRAGMA has no effect inside a transaction.
             (Setting::ForeignKeys, _) => {
+                self.context.has_enforced_keys.fetch_or(on, Relaxed);
                 let key = DbConfig::SQLITE_DBCONFIG_ENABLE_FKEY;
                 let set = self.connection().set_db_config(key, on);
                 return set.map(drop).map_err(Error::sqlite("configure the writer"));
@@ -229,6 +232,11 @@ impl<'a> Engine<'a> {
         let is_slow = |sql: &String| sql.contains("fts3") || sql.contains("fts4");
         let needs_own_transaction = found.definitions.values().any(is_slow);
         self.context.needs_own_transaction.store(needs_own_transaction, Relaxed);
+        let mut has_deferred_keys = false;
+        self.ours("read the foreign keys", |cached_connection| {
+            system_tables::visit(cached_connection, DEFERRED_KEYS, &[], |_| has_deferred_keys = true)
+        })?;
+        self.context.has_deferred_keys.store(has_deferred_keys, Relaxed);
         self.unwatched(|cached_connection| {
             for name in found.definitions.keys() {
                 // Ignores a table whose module is missing: the statements of users fail as well.
@@ -441,7 +449,11 @@ pub(crate) struct Context {
     /// The reason why the authorizer refused, which replaces SQLite's `not authorized`.
     refusal: Mutex<Option<&'static str>>,
     /// Set when entries on this schema need a transaction each: FTS3 and FTS4 do work at commit that depends on it.
-    pub(crate) needs_own_transaction: AtomicBool,
+    needs_own_transaction: AtomicBool,
+    /// Whether a table has a foreign key that is checked at the end of a transaction.
+    has_deferred_keys: AtomicBool,
+    /// Whether foreign keys were enforced since the writer's transaction began.
+    pub(crate) has_enforced_keys: AtomicBool,
     virtual_tables: Mutex<VirtualTables>,
     /// Frames in the WAL after the last commit.
     pub(crate) wal_frames: AtomicU32,
@@ -584,6 +596,8 @@ impl Context {
             flags: AtomicU32::new(0),
             refusal: Mutex::new(None),
             needs_own_transaction: AtomicBool::new(false),
+            has_deferred_keys: AtomicBool::new(false),
+            has_enforced_keys: AtomicBool::new(false),
             virtual_tables: Mutex::default(),
             wal_frames: AtomicU32::new(0),
             budget: Budget::default(),
@@ -596,6 +610,15 @@ impl Context {
             counts_bytes: AtomicBool::new(false),
             application_tables: AtomicBool::new(false),
         }
+    }
+
+    /// Checks whether the entry that has run must be the last of its transaction.
+    ///
+    /// Where a row has no parent from before, SQLite's number of violations can fall below zero. It would make up for those of the
+    /// next entry, which would pass here and not where it is alone.
+    pub(crate) fn needs_own_transaction(&self) -> bool {
+        let has_enforced_keys = self.has_enforced_keys.load(Relaxed) || self.settings().has(Setting::ForeignKeys);
+        self.needs_own_transaction.load(Relaxed) || self.has_deferred_keys.load(Relaxed) && has_enforced_keys
     }
 
     /// Returns the settings in force.

@@ -587,7 +587,7 @@ impl<'a> Entry<'a> {
     fn arm(&self, flags: StatementFlags) {
         self.engine.arm(flags);
         if !self.is_bounded {
-            self.engine.context.budget.interrupt.set_statement_us_max(0);
+            self.engine.context.budget.interrupt.set_entry_us_max(0);
         }
     }
 
@@ -749,10 +749,10 @@ impl<'a> Entry<'a> {
         (!inside).then(|| self.deferred_violation()).flatten()
     }
 
-    /// Sets a flag if SQLite's count of deferred violations is not zero, so that it is reset at the end of the entry.
+    /// Sets a flag if SQLite counts deferred violations, so that its count is reset at the end of the entry. The next entry of the
+    /// batch would otherwise begin with that count. One below zero does not show: see [`Writer::needs_own_transaction`].
     ///
-    /// If there were rows without a parent before, SQLite counts some of them as repaired, and its count ends below
-    /// zero. The next entry of the batch would otherwise begin with that count.
+    /// [`Writer::needs_own_transaction`]: crate::Writer::needs_own_transaction
     pub(super) fn flag_deferred_violations(&mut self) {
         let has_deferred = connection::has_deferred_violations(self.engine.connection());
         fault!(DeferredForeignKey, let has_deferred = false);

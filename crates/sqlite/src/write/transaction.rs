@@ -455,7 +455,7 @@ impl Writer {
         if transaction.is_once && !is_unchanged {
             return Ok(TransactionEnd::Conflict(conflict(self.state().effect)));
         }
-        let _memory = Accounting::write();
+        let _memory = Accounting::write(self.limits().entry_memory_max);
         let before = SessionCounters {
             last_insert_rowid: transaction.last_insert_rowid,
             changes: transaction.changes,

@@ -96,7 +96,7 @@ impl Writer {
         context
             .budget
             .bound_values(page_bytes as u64, options.limits.held_bytes_max);
-        context.budget.bound_time(options.limits.statement_time_max);
+        context.budget.bound_time(options.limits.entry_time_max);
         let random = Arc::clone(&context);
         let random: FillRandom = Arc::new(move |bytes| random.fill_random(bytes));
         options.extensions.install_for_writes(&connection, &random)?;
@@ -215,6 +215,7 @@ impl Writer {
         disk::forget();
         disk::begin_transaction();
         self.context.schema_changed.store(false, Relaxed);
+        self.context.has_enforced_keys.store(false, Relaxed);
         let engine = self.engine();
         // The disk may have been too full to restore them after the last entry.
         engine.set(self.settings)?;
@@ -232,7 +233,7 @@ impl Writer {
         savepoint_policy: SavepointPolicy,
         retry_state: RetryState,
     ) -> Result<Conclusion, Error> {
-        let _memory = Accounting::write();
+        let _memory = Accounting::write(self.limits().entry_memory_max);
         self.state.advance_clock(request.clock_us);
         let clock_us = self.state.clock_us;
         fault!(LocalClock, let clock_us = clock_us + i64::from(crate::write::execute::local_random() as u32));
@@ -379,9 +380,9 @@ impl Writer {
         disk::check("cut the WAL")
     }
 
-    /// Checks whether entries need a transaction each with the current schema.
+    /// Checks whether the entry that has run must be the last of its transaction.
     pub fn needs_own_transaction(&self) -> bool {
-        self.context.needs_own_transaction.load(Relaxed)
+        self.context.needs_own_transaction()
     }
 
     /// Flushes the WAL, and returns the durable position: the last one that was committed before.
@@ -555,8 +556,8 @@ struct InterruptState {
     is_asked: AtomicBool,
     /// Calls of [`Interrupt::look`] until one sets `is_asked`; 0 for none.
     looks_left: AtomicU32,
-    /// See [`Interrupt::statement_time_max`]; in microseconds, 0 for none.
-    statement_us_max: AtomicU64,
+    /// See [`Interrupt::entry_time_max`]; in microseconds, 0 for none.
+    entry_us_max: AtomicU64,
     /// The connection, while a user's statement runs on it.
     running: Mutex<Option<InterruptHandle>>,
 }
@@ -599,14 +600,14 @@ impl Interrupt {
 
     /// Returns the time that the entry may take on the leader while the running statement may be stopped; `None` for a change of
     /// the schema.
-    pub fn statement_time_max(&self) -> Option<Duration> {
-        let us = self.state.statement_us_max.load(Relaxed);
+    pub fn entry_time_max(&self) -> Option<Duration> {
+        let us = self.state.entry_us_max.load(Relaxed);
         (us > 0).then(|| Duration::from_micros(us))
     }
 
-    /// Sets what [`Self::statement_time_max`] returns; 0 for `None`.
-    pub(crate) fn set_statement_us_max(&self, us: u64) {
-        self.state.statement_us_max.store(us, Relaxed);
+    /// Sets what [`Self::entry_time_max`] returns; 0 for `None`.
+    pub(crate) fn set_entry_us_max(&self, us: u64) {
+        self.state.entry_us_max.store(us, Relaxed);
     }
 
     /// Lets [`Self::ask`] interrupt `connection`, on which a user's statement begins.

@@ -333,7 +333,7 @@ impl Applier {
     }
 
     fn apply_all(&mut self, batch: &[Entry], replies: &mut Vec<WriteReply>) -> Result<(), Error> {
-        let mut rest = batch;
+        let (began, mut rest) = (Instant::now(), batch);
         while let Some(first) = rest.first() {
             let lack = self.options.extensions.check().err();
             // The first entry must be examined alone if an extension is missing.
@@ -357,7 +357,7 @@ impl Applier {
             let taken = self.apply_in_shared_transaction(&rest[..together], replies)?;
             rest = &rest[taken..];
         }
-        self.inline_policy.learn(batch, replies);
+        self.inline_policy.learn(batch, began.elapsed());
         self.maintain()
     }
 

@@ -54,6 +54,8 @@ struct State {
     /// Entries whose skip is requested and not committed yet, and the number of requests.
     held: BTreeMap<u64, usize>,
     running: Option<(u64, Instant)>,
+    /// Time for which an entry may wait for memory; `None` while one runs, and while one waits for anything else.
+    wait_max: Option<Duration>,
     /// Index through which entries count as applied.
     sealed: u64,
     /// Set while [`Skips::begin`] must not wait.
@@ -85,6 +87,7 @@ impl Skips {
     /// held; after [`Self::set_nonblocking`] it counts as interrupted instead.
     pub(crate) fn begin(&self, index: u64) -> bool {
         let mut state = self.state.lock();
+        state.wait_max = None;
         while state.held.contains_key(&index) && !state.announced.contains(&index) {
             if state.is_nonblocking {
                 state.interrupt.ask();
@@ -127,9 +130,12 @@ impl Skips {
         state.sealed = state.sealed.min(applied);
     }
 
-    /// Counts the entry at `index` as running: it was undone, and will be tried again.
-    pub(crate) fn wait_for(&self, index: u64) {
-        self.state.lock().running.get_or_insert((index, Instant::now()));
+    /// Counts the entry at `index` as running: it was undone, and will be tried again. If it takes longer than `wait_max` since its
+    /// first attempt, it is overdue.
+    pub(crate) fn wait_for(&self, index: u64, wait_max: Option<Duration>) {
+        let mut state = self.state.lock();
+        state.running.get_or_insert((index, Instant::now()));
+        state.wait_max = wait_max;
     }
 
     /// Waits until another entry is to be skipped, or an entry is no longer held.
@@ -176,7 +182,7 @@ impl Skips {
     pub(crate) fn overdue(&self) -> Option<u64> {
         let state = self.state.lock();
         let (index, since) = state.running?;
-        let time_max = state.interrupt.statement_time_max()?;
+        let time_max = state.wait_max.or_else(|| state.interrupt.entry_time_max())?;
         (since.elapsed() > time_max).then_some(index)
     }
 

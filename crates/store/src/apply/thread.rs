@@ -13,21 +13,23 @@
 
 use std::sync::Arc;
 use std::sync::atomic::{AtomicBool, AtomicU64, Ordering};
-use std::time::Duration;
+use std::time::{Duration, Instant};
 use std::{io, thread};
 
 use bytes::Bytes;
 use command::Position;
-use command::request::WriteReply;
+use command::entry::Action;
+use command::request::{Statement, WriteReply};
 use parking_lot::Mutex;
 use sqlite::limits::STACK_BYTES;
+use sqlite::read::scheduler::{Work, step_back};
 use sqlite::{Error, RetryState, SavepointPolicy};
 use tokio::runtime::Handle;
 use tokio::sync::{mpsc, oneshot};
 
 #[cfg(debug_assertions)]
 use crate::apply::show_to_listener;
-use crate::apply::{Applier, CommitOutcome, Entry, EntryOutcome, runs_outside_transaction, write_of};
+use crate::apply::{Applier, CommitOutcome, Entry, EntryOutcome, runs_outside_transaction};
 use crate::environment::Runner;
 
 #[cfg(test)]
@@ -52,6 +54,8 @@ pub(crate) struct Executor {
     ///
     /// A database that replaces another one is durable, and ahead of it, so the index stays valid.
     durable: Arc<AtomicU64>,
+    /// The work that [`Self::run_beside`] runs on the threads of its callers.
+    short_work: Arc<Mutex<ShortShapes>>,
 }
 
 /// A handle to the thread for jobs that may take long.
@@ -88,6 +92,7 @@ impl Executor {
             applier: shared,
             thread,
             durable: Arc::default(),
+            short_work: Arc::default(),
         })
     }
 
@@ -118,8 +123,54 @@ impl Executor {
         let run = || run_in(&mut *self.applier.try_lock()?, job);
         match &self.thread {
             None => run(),
-            Some(thread) => thread.watchdog.as_ref()?.run(run).flatten(),
+            Some(thread) => {
+                let _turn = thread.watchdog.as_ref()?.begin()?;
+                run()
+            }
         }
+    }
+
+    /// Runs `work`, which may block, beside the apply core: on this thread if work of this shape was short last time, and on a
+    /// thread for queries otherwise. See [`shape_of`].
+    ///
+    /// # Errors
+    ///
+    /// [`Error::Stopped`](crate::Error::Stopped) if it panicked.
+    pub(crate) async fn run_beside<R: Send + 'static>(
+        &self,
+        shape: Option<u64>,
+        work: impl FnOnce() -> R + Send + 'static,
+    ) -> Result<R, crate::Error> {
+        let Some(thread) = &self.thread else {
+            return Ok(work());
+        };
+        let measured = move || {
+            let began = Instant::now();
+            (work(), began.elapsed())
+        };
+        let is_short = shape.is_some_and(|shape| self.short_work.lock().has(shape));
+        if is_short {
+            // The task that this one has woken last can only run on this thread. It must not wait if the work is long after all.
+            tokio::task::yield_now().await;
+        }
+        let watchdog = thread.watchdog.as_ref().filter(|_| is_short);
+        let turn = watchdog.and_then(|watchdog| watchdog.begin());
+        let (result, took) = match turn {
+            Some(_turn) => measured(),
+            None => {
+                let elsewhere = tokio::task::spawn_blocking(|| {
+                    step_back(Work::Query);
+                    measured()
+                });
+                elsewhere
+                    .await
+                    .map_err(|error| crate::Error::Stopped(error.to_string()))?
+            }
+        };
+        if let Some(shape) = shape {
+            self.short_work.lock().learn(shape, took);
+        }
+        Ok(result)
     }
 
     /// Makes the applied entries durable in SQLite. Returns the position of the last one, and the membership there.
@@ -202,8 +253,8 @@ const INLINE_ENTRIES_MAX: usize = 8;
 /// each entry counts as one look.
 const LOOKS_MAX: u32 = 16;
 
-/// Maximum duration of a short write.
-const SHORT_WRITE_MAX: Duration = Duration::from_micros(200);
+/// Maximum duration of short work.
+const SHORT_TIME_MAX: Duration = Duration::from_micros(200);
 
 /// Maximum length of all texts of a short write.
 const SHORT_TEXTS_BYTES_MAX: usize = 4096;
@@ -228,8 +279,8 @@ const SHAPES_MAX: usize = 1024;
 /// `VALUES(2)` have the same. The looks limit computation. A single step that takes long, or pages that must be read
 /// from a disk, block the thread once: their shape does not count as short the next time.
 pub(crate) enum InlineApplyPolicy {
-    /// Shapes of the writes that were short last time, as measured, each in its slot; 0 in an empty slot.
-    Learned(Box<[u64; SHAPES_MAX]>),
+    /// The writes that were short last time, as measured.
+    Learned(ShortShapes),
     /// Pseudo-random choice for the simulator: most batches are applied inline, and some of them are interrupted at any
     /// entry. The number tells nodes apart.
     Scattered(u64),
@@ -238,7 +289,7 @@ pub(crate) enum InlineApplyPolicy {
 impl InlineApplyPolicy {
     /// Returns a policy that has learned nothing yet.
     pub(crate) fn learned() -> Self {
-        Self::Learned(Box::new([0; SHAPES_MAX]))
+        Self::Learned(ShortShapes::default())
     }
 
     /// Returns the number of looks that `batch` may take; `None` if it is for the apply thread.
@@ -246,7 +297,7 @@ impl InlineApplyPolicy {
         match self {
             Self::Learned(short_shapes) => batch
                 .iter()
-                .all(|entry| shape(entry).is_some_and(|shape| short_shapes[slot(shape)] == shape))
+                .all(|entry| shape(entry).is_some_and(|shape| short_shapes.has(shape)))
                 .then_some(LOOKS_MAX),
             Self::Scattered(number) => {
                 let first = batch.first().map_or(0, |entry| entry.position.index);
@@ -257,22 +308,40 @@ impl InlineApplyPolicy {
         }
     }
 
-    /// Remembers whether the writes of `batch` were short.
-    pub(super) fn learn(&mut self, batch: &[Entry], replies: &[WriteReply]) {
+    /// Remembers whether the writes of `batch`, which took this long together, were short.
+    pub(super) fn learn(&mut self, batch: &[Entry], took: Duration) {
         let Self::Learned(short_shapes) = self else { return };
         if batch.len() > INLINE_ENTRIES_MAX {
             return;
         }
-        for (entry, reply) in batch.iter().zip(replies) {
-            let Some(shape) = shape(entry) else { continue };
-            let took = reply.outcomes.iter().map(|outcome| outcome.elapsed_ns).sum();
-            let is_short = Duration::from_nanos(took) <= SHORT_WRITE_MAX;
-            let known = &mut short_shapes[slot(shape)];
-            if is_short {
-                *known = shape;
-            } else if *known == shape {
-                *known = 0;
-            }
+        let each = took / batch.len().max(1) as u32;
+        for shape in batch.iter().filter_map(shape) {
+            short_shapes.learn(shape, each);
+        }
+    }
+}
+
+/// The shapes of texts that were run in a short time, each in its slot; 0 in an empty slot.
+pub(crate) struct ShortShapes(Box<[u64; SHAPES_MAX]>);
+
+impl Default for ShortShapes {
+    fn default() -> Self {
+        Self(Box::new([0; SHAPES_MAX]))
+    }
+}
+
+impl ShortShapes {
+    fn has(&self, shape: u64) -> bool {
+        self.0[slot(shape)] == shape
+    }
+
+    /// Remembers whether the last run of texts with this shape was short.
+    fn learn(&mut self, shape: u64, took: Duration) {
+        let known = &mut self.0[slot(shape)];
+        if took <= SHORT_TIME_MAX {
+            *known = shape;
+        } else if *known == shape {
+            *known = 0;
         }
     }
 }
@@ -294,7 +363,8 @@ impl Applier {
     ///
     /// See [`Self::apply`].
     pub(crate) fn apply_at_once(&mut self, batch: &[Entry]) -> Result<Option<Vec<WriteReply>>, Error> {
-        if batch.len() > INLINE_ENTRIES_MAX || batch.iter().any(runs_outside_transaction) || self.has_more_to_do() {
+        if batch.len() > INLINE_ENTRIES_MAX || batch.iter().any(runs_outside_transaction) || self.has_more_to_do(batch)
+        {
             return Ok(None);
         }
         let Some(looks) = self.inline_policy.looks(batch) else {
@@ -304,6 +374,7 @@ impl Applier {
         if self.guard.admit(first, batch.len()).ok() != Some(batch.len()) {
             return Ok(None);
         }
+        let began = Instant::now();
         let interrupt = self.as_open().writer.interrupt();
         interrupt.after(looks);
         self.skips.set_nonblocking(true);
@@ -324,18 +395,19 @@ impl Applier {
         if !matches!(applied, Ok(None)) {
             show_to_listener(batch);
         }
-        if let Ok(Some(replies)) = &applied {
-            self.inline_policy.learn(batch, replies);
+        if matches!(applied, Ok(Some(_))) {
+            self.inline_policy.learn(batch, began.elapsed());
         }
         applied
     }
 
     /// Returns whether the next batch takes longer than its writes: a checkpoint is due or under way, each entry needs
     /// a transaction of its own, or entries have to wait for an extension.
-    fn has_more_to_do(&self) -> bool {
+    fn has_more_to_do(&self, batch: &[Entry]) -> bool {
         let open = self.as_open();
         let lacks_extensions = self.options.extensions.check().is_err();
-        lacks_extensions || open.writer.needs_own_transaction() || open.checkpoints.is_due(&open.writer)
+        let needs_several = batch.len() > 1 && open.writer.needs_own_transaction();
+        lacks_extensions || needs_several || open.checkpoints.is_due(&open.writer)
     }
 
     /// Applies `batch` in one transaction. Returns `None`, without any effect, if that needs more than one attempt or
@@ -357,8 +429,8 @@ impl Applier {
             self.record_hash();
             replies.push(reply);
         }
-        let needs_own_transaction = self.as_open().writer.needs_own_transaction();
-        if needs_own_transaction || !matches!(self.commit()?, CommitOutcome::Yes) {
+        let needs_several = batch.len() > 1 && self.as_open().writer.needs_own_transaction();
+        if needs_several || !matches!(self.commit()?, CommitOutcome::Yes) {
             self.rollback()?;
             return Ok(None);
         }
@@ -370,18 +442,28 @@ fn slot(shape: u64) -> usize {
     (shape % SHAPES_MAX as u64) as usize
 }
 
-/// Returns a hash of a write's texts without their literals, so that writes which differ only in literals have the same
-/// hash; never 0. Returns `None` for an entry that is no write, and for long texts.
+/// Returns [`shape_of`] the texts of a write or of a transaction; `None` for other entries, and for long texts.
+fn shape(entry: &Entry) -> Option<u64> {
+    match entry.action()? {
+        Action::Write(write) => shape_of(write.statements.iter()),
+        Action::Transaction(transaction) => {
+            shape_of(transaction.statements.iter().filter_map(|ran| ran.statement.as_ref()))
+        }
+        _ => None,
+    }
+}
+
+/// Returns a hash of texts without their literals, so that texts which differ only in literals have the same hash; never 0.
+/// Returns `None` for long texts.
 ///
 /// Source: FNV-1a, by Fowler, Noll and Vo.
-fn shape(entry: &Entry) -> Option<u64> {
-    let write = write_of(entry)?;
-    if write.statements.iter().map(|text| text.sql.len()).sum::<usize>() > SHORT_TEXTS_BYTES_MAX {
+pub(crate) fn shape_of<'t>(texts: impl Iterator<Item = &'t Statement> + Clone) -> Option<u64> {
+    if texts.clone().map(|text| text.sql.len()).sum::<usize>() > SHORT_TEXTS_BYTES_MAX {
         return None;
     }
     let mut hash = 0xcbf2_9ce4_8422_2325_u64;
     let mut take = |byte: u8| hash = (hash ^ u64::from(byte)).wrapping_mul(0x0100_0000_01b3);
-    for text in &write.statements {
+    for text in texts {
         let mut is_quoted = false;
         for byte in text.sql.bytes() {
             match byte {
@@ -452,8 +534,8 @@ impl Watchdog {
         }))
     }
 
-    /// Runs `work` on this thread. Returns `None` without running it while another piece is under way.
-    pub(crate) fn run<R>(&self, work: impl FnOnce() -> R) -> Option<R> {
+    /// Begins a piece of work on this thread, which ends when the result is dropped. Returns `None` while another is under way.
+    pub(crate) fn begin(&self) -> Option<WatchedTurn<'_>> {
         let watched_job = &self.watched_job;
         let turn = watched_job.turns.load(Ordering::Relaxed);
         let is_free = turn.is_multiple_of(2)
@@ -464,11 +546,10 @@ impl Watchdog {
         if !is_free {
             return None;
         }
-        let _end_of_turn = EndOfTurn(&watched_job.turns);
         if watched_job.is_unwatched.swap(false, Ordering::SeqCst) {
             self.thread.unpark();
         }
-        Some(work())
+        Some(WatchedTurn(&watched_job.turns))
     }
 }
 
@@ -479,10 +560,10 @@ impl Drop for Watchdog {
     }
 }
 
-/// Ends the turn of a piece of work when dropped, also by a panic.
-struct EndOfTurn<'p>(&'p AtomicU64);
+/// A piece of work that is under way until this is dropped, also by a panic.
+pub(crate) struct WatchedTurn<'w>(&'w AtomicU64);
 
-impl Drop for EndOfTurn<'_> {
+impl Drop for WatchedTurn<'_> {
     fn drop(&mut self) {
         self.0.fetch_add(1, Ordering::SeqCst);
     }

@@ -43,6 +43,9 @@ const CHANGES_ROOM: u64 = 64 * 1024 * 1024;
 /// with a flush of everything that SQLite has written.
 const SNAPSHOT_INTERVAL: Duration = Duration::from_secs(1);
 
+/// Interval at which the connections for transactions are closed that nobody has needed since.
+const FORKS_TRIM_INTERVAL: Duration = Duration::from_secs(10);
+
 /// Factor by which the log may exceed its usual number of entries for a follower that is slow or is being sent the
 /// database.
 const STREAM_PATIENCE: u64 = 32;
@@ -69,7 +72,7 @@ pub(crate) async fn run(inner: Weak<Inner>) {
         return;
     };
     let mut known = Known::default();
-    let mut snapshot_checked = Instant::now();
+    let (mut snapshot_checked, mut forks_trimmed) = (Instant::now(), Instant::now());
     let (mut snapshots, mut membership_changes, mut skips) = (Slot::default(), Slot::default(), Slot::default());
     loop {
         // Ends at once if entries were applied since the last round.
@@ -91,6 +94,10 @@ pub(crate) async fn run(inner: Weak<Inner>) {
         if may_snapshot {
             snapshot_checked = Instant::now();
         }
+        if forks_trimmed.elapsed() >= FORKS_TRIM_INTERVAL {
+            forks_trimmed = Instant::now();
+            inner.databases.forks().trim();
+        }
         snapshots.run(|| checkpoint_and_snapshot(inner.clone(), may_snapshot));
         if let Some(index) = inner.skips.overdue().filter(|_| inner.raft_node.leads()) {
             skips.run(|| skip_overdue(inner.clone(), index));
@@ -109,7 +116,10 @@ pub(crate) async fn run(inner: Weak<Inner>) {
 /// clock, and the log carries its decision to all nodes (D13). A voter that has applied the entry keeps it: then this node will come
 /// to its end, too.
 async fn skip_overdue(inner: Arc<Inner>, index: u64) {
-    warn!(index, "a write takes too long: it is skipped");
+    warn!(
+        index,
+        "a write takes too long, or more memory than there is: it is skipped"
+    );
     let node = Node { inner };
     if let Err(error) = node.skip(index, SkipCheck::AskVoters, SKIP_TIMEOUT).await {
         warn!(

@@ -54,7 +54,7 @@ pub use crate::recovery::identity::is_data_directory;
 const LEASE_PAUSE: Duration = Duration::from_millis(10);
 
 /// Time that an entry may take to apply before further writes wait in front of the log.
-const ENTRY_TIME_MAX: Duration = Duration::from_secs(1);
+const SLOW_ENTRY_TIME: Duration = Duration::from_secs(1);
 
 /// A running node; cheap to clone.
 ///
@@ -152,7 +152,7 @@ impl Node {
     /// Returns whether the entry that is being applied takes long.
     fn is_slow(&self) -> bool {
         let running = self.inner.skips.running();
-        running.is_some_and(|(_, time)| time > ENTRY_TIME_MAX)
+        running.is_some_and(|(_, time)| time > SLOW_ENTRY_TIME)
     }
 
     /// Waits until no entry takes long any more. In the log, a write would run even if its client has given up: those of one
@@ -168,7 +168,7 @@ impl Node {
             if Instant::now() >= deadline {
                 return Err(Error::Enqueue);
             }
-            let pause = deadline.min(Instant::now() + ENTRY_TIME_MAX);
+            let pause = deadline.min(Instant::now() + SLOW_ENTRY_TIME);
             tokio::time::timeout_at(pause, applied.changed()).await.ok();
         }
         Ok(())

@@ -26,13 +26,16 @@ use prost::Message;
 use sqlite::{CONFLICT_CODE, Fork, ForkHandle, ForkOptions, RunLimits};
 use tokio::time::Instant;
 
+use crate::apply::thread::shape_of;
 use crate::apply::transaction::ABORTED;
-use crate::database::blocking;
 use crate::environment::Environment;
 use crate::error::{Error, WriteOutcome};
 use crate::node::write_turns::Turn;
 use crate::node::{Node, ReadRequest};
 use crate::raft::proposal::{COMMAND_BYTES_MAX, Proposal};
+
+/// Stands for the opening of a fork among the shapes of statements.
+const OPENING: Option<u64> = Some(1);
 
 const CUT_OFF: &str = "a request of it was cut off";
 const ENDED: &str = "it has ended already";
@@ -171,6 +174,11 @@ impl Node {
         })
     }
 
+    /// Returns the number of transactions that may be open on this node.
+    pub fn transactions_max(&self) -> usize {
+        self.inner.config.transactions.open_max
+    }
+
     fn commit_proposal(&self, mut entry: entry::Transaction) -> Proposal {
         self.limit(entry.key.as_mut());
         entry.clock_us = self.inner.environment.clock.now_us();
@@ -267,7 +275,8 @@ impl Transaction {
         let mut stop = StopOnDrop(Some(work.fork.handle()));
         let environment = self.node.inner.environment.clone();
         let steps_max = steps_in(deadline.saturating_duration_since(Instant::now()));
-        let ran = blocking(environment.runner, move || {
+        let shape = shape_of(statements.iter());
+        let ran = self.node.inner.executor.run_beside(shape, move || {
             let results = work.run_all(statements, kind, steps_max, &environment)?;
             Ok((work, results))
         });
@@ -323,7 +332,7 @@ impl Transaction {
             steps_max: 0,
         };
         let forks = inner.databases.forks();
-        let opened = blocking(inner.environment.runner, move || forks.open(&options)).await?;
+        let opened = inner.executor.run_beside(OPENING, move || forks.open(&options)).await?;
         let fork = opened.map_err(|error| match error {
             sqlite::Error::Busy => Error::Overloaded("too many transactions are open; try again later"),
             error => error.into(),
@@ -366,7 +375,7 @@ impl Transaction {
             return Ok((work, results));
         }
         let mut stop = StopOnDrop(Some(latest.fork.handle()));
-        let repeated = blocking(self.node.inner.environment.runner, move || {
+        let repeated = self.node.inner.executor.run_beside(None, move || {
             let results = latest.repeat(work.entry.statements, shown)?;
             Ok(results.map(|results| (latest, results)))
         });

@@ -313,7 +313,7 @@ impl RaftNode {
             }
             if self.progress.health.holds_entry(NodeId(*id)) && self.progress.apply_wait.held().is_none() {
                 return Err(Error::Membership(format!(
-                    "node {name} holds an entry that has ended its process: choose another, or none"
+                    "node {name} holds an entry that it cannot apply: choose another, or none"
                 )));
             }
             if !is_up(metrics, *id) {

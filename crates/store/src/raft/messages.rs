@@ -208,7 +208,7 @@ pub(crate) struct StateHashesAnswer {
     /// The SQLite extensions that it was started with.
     #[prost(message, optional, tag = "9")]
     pub extensions: Option<ExtensionSet>,
-    /// The entry that it does not apply because that has ended its process; 0 for none.
+    /// The entry that it holds since it cannot apply it; 0 for none.
     #[prost(uint64, tag = "10")]
     pub held: u64,
     /// The last entry whose row changes were delivered, as far as it knows; 0 for none.

@@ -158,7 +158,7 @@ pub(crate) struct ApplyWait {
 /// An entry that waits to be applied.
 struct Waiting {
     reason: String,
-    /// Index of the entry, if it is held because it has ended the process.
+    /// Index of the entry, if only another node's database may help: it has ended the process, or takes more memory than there is.
     held: Option<u64>,
 }
 
@@ -204,7 +204,7 @@ impl ApplyWait {
         self.waiting.lock().as_ref().map(|waiting| waiting.reason.clone())
     }
 
-    /// Returns the index of the entry that apply holds because it has ended this node's process.
+    /// Returns the index of the entry that this node cannot apply: it has ended the process, or takes more memory than there is.
     pub(crate) fn held(&self) -> Option<u64> {
         self.waiting.lock().as_ref()?.held
     }
@@ -232,7 +232,7 @@ impl ApplyWait {
     pub(super) fn note(&self, error: &sqlite::Error, index: u64) {
         let waiting = Waiting {
             reason: waiting_reason(error, index),
-            held: matches!(error, sqlite::Error::Held { .. }).then_some(index),
+            held: matches!(error, sqlite::Error::Held { .. } | sqlite::Error::NoMemory(_)).then_some(index),
         };
         if self.waiting.lock().replace(waiting).is_none() {
             warn!(index, %error, "apply waits; the node votes on, and tries again");
@@ -279,6 +279,12 @@ fn waiting_reason(error: &sqlite::Error, index: u64) -> String {
     let cause = std::error::Error::source(error).map_or_else(String::new, |cause| format!(": {cause}"));
     if let sqlite::Error::NoExtension { .. } = error {
         return format!("entry {index} waits, and all writes after it: {error}. Restart this node with them");
+    }
+    if let sqlite::Error::NoMemory(_) = error {
+        return format!(
+            "entry {index} waits, and all writes after it: {error}. Once another voter has applied it, this node fetches that one's \
+             database by itself. If none can, the leader skips it after a while"
+        );
     }
     if let sqlite::Error::Held { .. } = error {
         return format!(

@@ -622,8 +622,7 @@ fn give_up_held(raft_node: &RaftNode, leader: &Peer) -> io::Result<()> {
         return Err(io::Error::other("the entry that was held has been applied meanwhile"));
     };
     let reason = format!(
-        "entry {index} has ended this node's process while it was applied: the database of {}, which has applied it, takes the \
-         place of this one",
+        "this node cannot apply entry {index}: the database of {}, which has applied it, takes the place of this one",
         leader.name
     );
     let quarantine = &raft_node.progress.health.quarantine;

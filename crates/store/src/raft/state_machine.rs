@@ -178,7 +178,10 @@ impl StateMachine {
                 wait.note(&failed_batch.error, index);
                 return Err(io::Error::other(failed_batch.error));
             }
-            skips.wait_for(index);
+            // If no voter has the memory, nobody can wait for it.
+            let lacks_memory = matches!(failed_batch.error, sqlite::Error::NoMemory(_));
+            let entry_time_max = self.databases.options().limits.entry_time_max;
+            skips.wait_for(index, lacks_memory.then_some(entry_time_max));
             let may_go_on = wait.pause(&mut pauses, &failed_batch.error, index, skips).await;
             if !may_go_on || self.progress.health.quarantine.is_on() {
                 // The next process applies the batch, or another database replaces this one.

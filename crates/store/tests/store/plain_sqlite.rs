@@ -209,6 +209,10 @@ async fn random_transactions_show_and_leave_what_plain_sqlite_does() {
                 break;
             }
         }
+        if cluster.leader().await.peer() == follower.peer() {
+            // Elected meanwhile: it would commit the transaction itself.
+            continue;
+        }
         // It has no entry if a statement has rolled it back, if it has written nothing, or if a foreign key is violated.
         let Err(Error::NotLeader { .. }) = transaction.commit(key(&format!("{number}")), PATIENCE).await else {
             continue;

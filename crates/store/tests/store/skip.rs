@@ -139,7 +139,7 @@ async fn a_node_that_has_run_a_skipped_entry_is_reseeded() {
 #[tokio::test(flavor = "multi_thread")]
 async fn a_statement_on_a_virtual_table_that_does_not_end_is_skipped_by_itself() {
     let cluster = Cluster::form_with(&["a", "b", "c"], |config| {
-        config.limits.statement_time_max = LONG;
+        config.limits.entry_time_max = LONG;
     })
     .await;
     let leader = cluster.leader().await;
@@ -152,10 +152,74 @@ async fn a_statement_on_a_virtual_table_that_does_not_end_is_skipped_by_itself()
     cluster.converged(last).await;
 }
 
+/// Makes a full-text table with a word of two million letters, and returns a search that copies it for each of its own words.
+async fn make_searchable(leader: &Node) -> &'static str {
+    succeed(leader, &["CREATE TABLE t(id)", "CREATE VIRTUAL TABLE f USING fts4(x)"]).await;
+    // Each in a transaction of its own, so that the long word is the root of a tree of its own.
+    succeed(leader, &["INSERT INTO f VALUES('red fox')"]).await;
+    succeed(leader, &["INSERT INTO f VALUES(hex(zeroblob(1000000)))"]).await;
+    "INSERT INTO t SELECT count(*) FROM f WHERE f MATCH (WITH RECURSIVE c(x) AS (SELECT 1 UNION ALL SELECT x+1 FROM c LIMIT 64) \
+     SELECT group_concat('red', ' OR ') FROM c)"
+}
+
+#[tokio::test(flavor = "multi_thread")]
+async fn a_write_for_which_no_voter_has_the_memory_is_skipped_by_itself() {
+    let cluster = Cluster::form_with(&["a", "b", "c"], |config| {
+        config.limits.entry_time_max = LONG;
+        config.limits.entry_memory_max = 64 << 20;
+    })
+    .await;
+    let search = make_searchable(&cluster.leader().await).await;
+    // Leadership may change hands meanwhile: then the client does not learn the outcome.
+    if let Ok(reply) = execute(&cluster.leader().await, &[search]).await {
+        assert_eq!(code(&reply), "skipped", "{reply:?}");
+    }
+    until("a leader that applies", || {
+        cluster
+            .nodes
+            .iter()
+            .all(|node| node.status().waiting.is_none())
+            .then_some(())
+    })
+    .await;
+    let last = succeed(&cluster.leader().await, &["INSERT INTO t VALUES(1)"])
+        .await
+        .index;
+    cluster.converged(last).await;
+    let rows = query(&cluster.nodes[0], "SELECT id FROM t", ReadLevel::None).await;
+    assert_eq!(rows.expect("allowed"), ["1"]);
+}
+
+#[tokio::test(flavor = "multi_thread")]
+async fn a_node_without_the_memory_for_a_write_gets_the_database_of_one_that_has_it() {
+    let cluster = Cluster::form_with(&["a", "b", "c"], |config| {
+        if config.name != "c" {
+            config.limits.entry_memory_max = 64 << 20;
+        }
+    })
+    .await;
+    let search = make_searchable(&cluster.leader().await).await;
+    // Whether it is told depends on who leads: only one node can apply it.
+    let _ = execute(&cluster.leader().await, &[search]).await;
+    until("two databases", || {
+        let reseeds = cluster.nodes.iter().map(|node| node.status().soundness.reseeds);
+        (reseeds.sum::<u64>() == 2).then_some(())
+    })
+    .await;
+    let last = succeed(&cluster.leader().await, &["INSERT INTO t VALUES(2)"])
+        .await
+        .index;
+    cluster.converged(last).await;
+    for node in &cluster.nodes {
+        let rows = query(node, "SELECT id FROM t", ReadLevel::None).await;
+        assert_eq!(rows.expect("allowed"), ["1", "2"]);
+    }
+}
+
 #[tokio::test(flavor = "multi_thread")]
 async fn a_write_whose_few_steps_take_long_is_skipped_by_itself() {
     let cluster = Cluster::form_with(&["a", "b", "c"], |config| {
-        config.limits.statement_time_max = LONG;
+        config.limits.entry_time_max = LONG;
         config.limits.steps_max = 10_000_000;
     })
     .await;

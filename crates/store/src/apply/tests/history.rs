@@ -4,7 +4,7 @@
 use command::request::{Kind, Parameter, Value, WriteRequest};
 use sqlite::{Limits, Options};
 
-use super::{Fixture, entry, execute, request, timeless};
+use super::{Entry, Fixture, entry, execute, request, timeless};
 
 /// Applies `before`, then `then`, with or without a restart between them. Returns the replies to `then`, and the effect
 /// hash.
@@ -222,4 +222,34 @@ fn a_statement_that_fails_by_its_foreign_key_is_not_counted() {
     assert_eq!(super::error_of(&failed), Some("FOREIGN KEY constraint failed"));
     assert_eq!(it.ask("SELECT count(*) FROM c"), "Integer(0)");
     assert_eq!(it.ask("SELECT changes() || ' ' || total_changes()"), "0 2");
+}
+
+#[test]
+fn a_repaired_row_makes_no_room_for_a_violation_of_the_next_entry() {
+    let apply = |batches: &[usize]| {
+        let mut it = Fixture::new();
+        for sql in [
+            "CREATE TABLE p(id INTEGER PRIMARY KEY)",
+            "CREATE TABLE c(p REFERENCES p(id) DEFERRABLE INITIALLY DEFERRED)",
+            "CREATE TABLE d(p REFERENCES p(id) DEFERRABLE INITIALLY DEFERRED)",
+            "CREATE TRIGGER t AFTER INSERT ON c BEGIN INSERT OR IGNORE INTO p VALUES(new.p); END",
+            "INSERT INTO d VALUES(4)",
+        ] {
+            it.execute(sql);
+        }
+        // SQLite counts the row of before as repaired, and is one below zero then.
+        let writes = ["INSERT INTO c VALUES(4)", "INSERT INTO d VALUES(99)"];
+        let first = it.next_index();
+        let entries = (first..).zip(writes.map(|sql| execute(&["PRAGMA foreign_keys=ON", sql])));
+        let entries: Vec<Entry> = entries.map(|(index, write)| entry(index, write)).collect();
+        let mut rest = entries.as_slice();
+        for count in batches {
+            it.applier().apply(&rest[..*count]).unwrap();
+            rest = &rest[*count..];
+        }
+        (it.content(), it.ask("SELECT count(*) FROM d"))
+    };
+    let together = apply(&[2]);
+    assert_eq!(together, apply(&[1, 1]));
+    assert!(together.1.contains('1'), "{together:?}");
 }

@@ -21,8 +21,8 @@ async fn serve(listener: TcpListener, watchdog: Arc<Watchdog>) {
         tokio::spawn(async move {
             while let Ok(b'b' | b'a') = socket.read_u8().await.inspect(|byte| {
                 if *byte == b'b' {
-                    let blocked = || to_be_answered.lock().recv_timeout(PATIENCE);
-                    watchdog.run(blocked).unwrap().unwrap();
+                    let _turn = watchdog.begin().unwrap();
+                    to_be_answered.lock().recv_timeout(PATIENCE).unwrap();
                 } else {
                     answered.send(()).unwrap();
                 }
@@ -73,8 +73,10 @@ fn one_piece_at_a_time() {
         .build()
         .unwrap();
     let watchdog = runtime.block_on(async { Watchdog::start().unwrap().unwrap() });
-    assert_eq!(watchdog.run(|| watchdog.run(|| 1)), Some(None));
-    assert_eq!(watchdog.run(|| 2), Some(2));
+    let first = watchdog.begin();
+    assert!(first.is_some() && watchdog.begin().is_none());
+    drop(first);
+    assert!(watchdog.begin().is_some());
     let alone = tokio::runtime::Builder::new_current_thread().build().unwrap();
     assert!(
         alone.block_on(async { Watchdog::start().unwrap().is_none() }),

@@ -56,3 +56,18 @@ fn rows_that_do_not_fit_stop_the_change() {
     assert_eq!(it.request("SELECT count(*) FROM t WHERE b = 'x'"), "[count(*): 1]");
     assert_eq!(look(&it.path(), CHECK), "Text(\"ok\")");
 }
+
+#[test]
+fn a_table_without_rowids_keeps_its_values_too() {
+    let mut it = Fixture::new();
+    it.execute("CREATE TABLE t(a PRIMARY KEY) WITHOUT ROWID");
+    it.execute("INSERT INTO t VALUES(1)");
+    it.execute("ALTER TABLE t ADD COLUMN b TEXT NOT NULL DEFAULT 'old'");
+    it.execute("CREATE INDEX i ON t(b)");
+    let version = look(&it.path(), "PRAGMA schema_version");
+    it.execute("ALTER TABLE t ALTER COLUMN b TO b TEXT NOT NULL");
+    assert_eq!(it.request("SELECT a, b FROM t"), "[a,b: 1,old]");
+    assert_eq!(look(&it.path(), CHECK), "Text(\"ok\")");
+    // Other connections would go on with the old definition otherwise.
+    assert_ne!(look(&it.path(), "PRAGMA schema_version"), version);
+}
