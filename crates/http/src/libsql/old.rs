@@ -59,7 +59,9 @@ pub async fn statements(request: &mut ApiRequest) -> ApiResponse {
         Err(invalid) => return refused(&invalid),
     };
     let mut stream = Stream::new(request.service(), &request.caller);
-    let results = match stream.together(statements).await {
+    let results = stream.together(statements).await;
+    stream.close().await;
+    let results = match results {
         Ok(results) => results,
         Err(error) => return failed(&error),
     };
@@ -79,7 +81,10 @@ pub async fn execute(request: &mut ApiRequest) -> ApiResponse {
         Ok(statement) => statement,
         Err(invalid) => return refused(&invalid),
     };
-    match Stream::new(request.service(), &request.caller).execute(statement).await {
+    let mut stream = Stream::new(request.service(), &request.caller);
+    let result = stream.execute(statement).await;
+    stream.close().await;
+    match result {
         Ok(result) => answered(JSON, [b"{\"result\":", result.as_slice(), b"}"].concat()),
         Err(error) => failed(&error),
     }
@@ -96,9 +101,9 @@ pub async fn batch(request: &mut ApiRequest) -> ApiResponse {
         Err(invalid) => return refused(&invalid),
     };
     let mut results = Results::new(Form::Pipeline);
-    Stream::new(request.service(), &request.caller)
-        .batch(steps, &mut results)
-        .await;
+    let mut stream = Stream::new(request.service(), &request.caller);
+    stream.batch(steps, &mut results).await;
+    stream.close().await;
     let mut out = b"{\"result\":".to_vec();
     write_batch(&results, &mut out);
     out.push(b'}');

@@ -11,12 +11,15 @@ use std::time::Duration;
 
 use base64::Engine;
 use bytes::Bytes;
-use command::rows::{CellRef, Columns, End, RowSink};
-use service::{Broken, Error, FailureKind};
+use command::request::{Changes, OutcomeKind, Rows, StatementResult, Value};
+use command::rows::{CellRef, Columns, End, Replayed, RowSink, replay};
+use futures_util::StreamExt;
+use service::{Body, Broken, Error, FailureKind};
 use tokio::sync::mpsc;
 
 use crate::json::writer::push_string;
 use crate::libsql::message::BASE64;
+use crate::libsql::statement::{Counts, StatementClass};
 
 /// Bytes of the results in one answer, as far as they are in memory until the last statement has run.
 const RESULTS_BYTES_MAX: usize = 64 * 1024 * 1024;
@@ -202,6 +205,18 @@ impl Results {
     /// Drops the next `count` results, which are those of statements that the client did not send.
     pub fn ignore(&mut self, count: usize) {
         self.ignored = count;
+    }
+
+    /// Returns all results as JSON, separated by commas.
+    ///
+    /// # Errors
+    ///
+    /// That of the first statement that failed.
+    pub fn into_whole(self) -> Result<Vec<u8>, StatementError> {
+        match self.ends.into_iter().flatten().find_map(Result::err) {
+            Some(error) => Err(error),
+            None => Ok(self.json),
+        }
     }
 
     /// Checks whether the statement at `place` has succeeded.
@@ -416,5 +431,100 @@ fn write_value(out: &mut Vec<u8>, cell: CellRef<'_>) {
             out.extend_from_slice(BASE64.encode(bytes).as_bytes());
             out.extend_from_slice(b"\"}");
         }
+    }
+}
+
+/// Adds the results of reads.
+///
+/// # Errors
+///
+/// The answer broke off, or the last read failed.
+pub async fn show(body: Body, results: &mut Results) -> Result<(), Error> {
+    let mut chunks = match body {
+        Body::Whole(bytes) => return show_chunk(&bytes, results).map(drop),
+        Body::Stream(chunks) => chunks,
+    };
+    while let Some(chunk) = chunks.next().await {
+        let chunk = chunk.map_err(|broken| Error::new(FailureKind::Failed, broken.to_string()))?;
+        if show_chunk(&chunk, results)? || !results.flush().await {
+            break;
+        }
+    }
+    Ok(())
+}
+
+/// Shows a piece of the results of reads. Returns whether it was the last.
+fn show_chunk(chunk: &[u8], results: &mut Results) -> Result<bool, Error> {
+    match replay(chunk, results).map_err(|malformed| Error::new(FailureKind::Failed, malformed.to_string()))? {
+        Replayed::More => Ok(false),
+        Replayed::Stopped => Ok(true),
+        Replayed::Ended(end) => end
+            .error
+            .map_or(Ok(true), |error| Err(Error::new(FailureKind::Refused, error))),
+    }
+}
+
+/// Returns the only value of a result, if that is an integer.
+pub fn integer(outcome: &StatementResult) -> Option<i64> {
+    let Some(OutcomeKind::Rows(rows)) = &outcome.kind else {
+        return None;
+    };
+    match rows.rows.first()?.cells.first()?.value {
+        Some(Value::Integer(value)) => Some(value),
+        _ => None,
+    }
+}
+
+/// Adds the result of a statement that went through the log or ran in a transaction. `rowid` is the last one after it, if that is
+/// known.
+pub fn add(outcome: &StatementResult, class: &StatementClass, rowid: Option<i64>, results: &mut Results) {
+    match &outcome.kind {
+        Some(OutcomeKind::Error(text)) => results.fail(StatementError::of_sqlite(text)),
+        Some(OutcomeKind::Rows(rows)) => add_rows(rows, class, rowid, results),
+        Some(OutcomeKind::Changes(changes)) => results.done(counters(class, *changes)),
+        // This kind of result comes from a newer release.
+        None => results.done(Counters::default()),
+    }
+}
+
+fn add_rows(rows: &Rows, class: &StatementClass, rowid: Option<i64>, results: &mut Results) {
+    let columns = Columns {
+        names: rows.names.clone(),
+        types: rows.types.clone(),
+        tables: Vec::new(),
+    };
+    let mut cells = Vec::new();
+    let mut flow = results.columns(&columns);
+    for row in &rows.rows {
+        if flow.is_break() {
+            return;
+        }
+        cells.clear();
+        cells.extend(row.cells.iter().map(CellRef::from));
+        flow = results.row(&cells);
+    }
+    match (&rows.error, class) {
+        (Some(error), _) => results.fail(StatementError::of_sqlite(error)),
+        // RETURNING has a row for each row that was changed.
+        (None, StatementClass::Write(counts @ (Counts::Rows | Counts::RowsAndRowid))) => results.complete(Counters {
+            rows: i64::try_from(rows.rows.len()).unwrap_or(i64::MAX),
+            rowid: rowid.filter(|_| *counts == Counts::RowsAndRowid),
+        }),
+        (None, _) => results.complete(Counters::default()),
+    }
+}
+
+/// Returns the counters that belong to a statement. SQLite keeps those of an earlier one where it has none.
+fn counters(class: &StatementClass, changes: Changes) -> Counters {
+    match class {
+        StatementClass::Write(Counts::Rows) => Counters {
+            rows: changes.rows_affected,
+            rowid: None,
+        },
+        StatementClass::Write(Counts::RowsAndRowid) => Counters {
+            rows: changes.rows_affected,
+            rowid: Some(changes.last_insert_id),
+        },
+        _ => Counters::default(),
     }
 }

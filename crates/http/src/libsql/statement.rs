@@ -100,8 +100,11 @@ const WITHOUT_EFFECT: [&str; 18] = [
     "wal_autocheckpoint",
 ];
 
-/// Words that, in a statement with `WITH`, may mean a write.
+/// Words that make a statement with `WITH` a write.
 const CHANGES: [&str; 4] = ["INSERT", "REPLACE", "UPDATE", "DELETE"];
+
+/// Functions whose results belong to a connection.
+const COUNTERS: [&str; 3] = ["last_insert_rowid", "changes", "total_changes"];
 
 /// Returns the class of the only statement in `text`.
 pub fn classify(text: &str) -> StatementClass {
@@ -111,7 +114,7 @@ pub fn classify(text: &str) -> StatementClass {
         "SELECT" | "VALUES" | "EXPLAIN" => StatementClass::Read,
         "INSERT" | "REPLACE" => StatementClass::Write(Counts::RowsAndRowid),
         "UPDATE" | "DELETE" => StatementClass::Write(Counts::Rows),
-        "WITH" => match words.find(|word| CHANGES.iter().any(|change| word.eq_ignore_ascii_case(change))) {
+        "WITH" => match change(words) {
             None => StatementClass::Read,
             Some(change) if change.eq_ignore_ascii_case("INSERT") => StatementClass::Write(Counts::RowsAndRowid),
             Some(_) => StatementClass::Write(Counts::Rows),
@@ -125,6 +128,22 @@ pub fn classify(text: &str) -> StatementClass {
         "PRAGMA" => pragma(words),
         _ => StatementClass::Write(Counts::Nothing),
     }
+}
+
+/// Returns the word that makes a statement a write. `replace()` is a function, too.
+fn change(mut words: sql::Words<'_>) -> Option<&str> {
+    loop {
+        let word = words.next()?;
+        let is_function = word.eq_ignore_ascii_case("REPLACE") && !words.accept("INTO");
+        if !is_function && CHANGES.iter().any(|change| word.eq_ignore_ascii_case(change)) {
+            return Some(word);
+        }
+    }
+}
+
+/// Checks whether a statement asks for the counters of its connection.
+pub fn asks_counters(text: &str) -> bool {
+    COUNTERS.iter().any(|function| sql::mentions(text, function))
 }
 
 fn begin_mode(mut words: sql::Words<'_>) -> BeginMode {
@@ -164,6 +183,7 @@ fn pragma(mut words: sql::Words<'_>) -> StatementClass {
         (None, Some(name)) if is_set => StatementClass::Ignored(name),
         // The names that are left are those of tables, or belong to the database: `PRAGMA table_info(t)`, `user_version=5`.
         _ if is_set && !is_question(name) => StatementClass::Write(Counts::Nothing),
+        _ if name.eq_ignore_ascii_case("optimize") => StatementClass::Write(Counts::Nothing),
         _ => StatementClass::Read,
     }
 }

@@ -19,20 +19,19 @@ use std::collections::BTreeMap;
 
 use base64::Engine;
 use base64::engine::general_purpose::URL_SAFE_NO_PAD;
-use command::request::{
-    Changes, Kind, OutcomeKind, Parameter, ReadLevel, Rows, SessionCounters, Statement, StatementResult, Value,
-};
-use command::rows::{CellRef, Columns, Replayed, RowEncoder, RowSink, replay};
-use futures_util::StreamExt;
+use command::request::{Kind, OutcomeKind, Parameter, ReadLevel, SessionCounters, Statement, StatementResult};
+use command::rows::{CellRef, RowEncoder};
+use command::sql;
 use serde::{Deserialize, Serialize};
 use service::session::{BeginTransaction, TransactionMode, TransactionReply, TransactionToken};
-use service::{Answer, Body, Caller, Error, FailureKind, Read, Service, Sql, StatementDescription};
+use service::{Answer, Caller, Error, FailureKind, Read, Service, Sql, StatementDescription};
 
 use crate::json::writer::push_string;
 use crate::libsql::message::{self, Condition, Invalid, Step, StreamRequest, Text};
-use crate::libsql::results::{Counters, Form, Results, StatementError, write_batch, write_columns};
+use crate::libsql::results::{Counters, Form, Results, StatementError, add, integer, show, write_batch, write_columns};
 use crate::libsql::statement::{
-    BeginMode, Counts, FOREIGN_KEYS, SETTINGS, StatementClass, classify, is_returning_insert, parameters, split,
+    BeginMode, Counts, FOREIGN_KEYS, SETTINGS, StatementClass, asks_counters, classify, is_returning_insert,
+    parameters, split,
 };
 
 /// Bytes of the texts that a stream stores. They travel with each of its requests.
@@ -69,7 +68,7 @@ pub struct State {
     /// Whether a COMMIT has failed and ended its transaction. Clients then send a ROLLBACK, which must succeed.
     #[serde(rename = "f", default, skip_serializing_if = "std::ops::Not::not")]
     has_failed: bool,
-    /// `last_insert_rowid()`, `changes()` and `total_changes()` of the last transaction.
+    /// `last_insert_rowid()`, `changes()` and `total_changes()`.
     #[serde(rename = "c", default, skip_serializing_if = "Option::is_none")]
     counters: Option<(i64, i64, i64)>,
 }
@@ -123,6 +122,13 @@ struct Ready {
     class: StatementClass,
 }
 
+impl Ready {
+    /// Checks whether the statement can run outside of a transaction, or in one request with others.
+    fn fits_unit(&self) -> bool {
+        self.class.is_for_database() && !asks_counters(&self.statement.sql)
+    }
+}
+
 impl<'r> Stream<'r> {
     /// Begins a stream.
     pub fn new(service: &'r Service, caller: &'r Caller) -> Self {
@@ -166,7 +172,11 @@ impl<'r> Stream<'r> {
     pub fn is_kept_by(&self, steps: &[Step]) -> bool {
         let keeps = |step: &Step| {
             let text = self.text(step.statement.text.clone()).unwrap_or_default();
-            matches!(classify(&text), StatementClass::Get(_)) || classify(&text).is_for_database()
+            let is_read = matches!(
+                classify(&text),
+                StatementClass::Get(_) | StatementClass::Read | StatementClass::Ignored(_)
+            );
+            is_read && !asks_counters(&text)
         };
         self.state.transaction.is_none() && !self.state.has_failed && steps.iter().all(keeps)
     }
@@ -267,7 +277,8 @@ impl<'r> Stream<'r> {
         }
     }
 
-    /// Runs statements that succeed or fail together, and returns their results as JSON, separated by commas.
+    /// Runs statements that succeed or fail together, and returns their results as JSON, separated by commas. [`Self::close`] must
+    /// follow.
     ///
     /// # Errors
     ///
@@ -276,16 +287,26 @@ impl<'r> Stream<'r> {
         let unit = statements.into_iter().map(|statement| self.prepare(statement));
         let unit = unit.collect::<Result<Vec<_>, _>>()?;
         let mut results = Results::new(Form::Pipeline);
-        if unit.iter().all(|ready| ready.class.is_for_database()) {
-            self.send(unit, &mut results).await?;
-        } else {
-            for ready in unit {
-                self.run(ready, &mut results).await;
+        if unit.iter().all(Ready::fits_unit) {
+            self.send(unit, true, &mut results).await?;
+            return results.into_whole();
+        }
+        let begins = |ready: &Ready| matches!(ready.class, StatementClass::Begin(_) | StatementClass::Savepoint(_));
+        // Who begins a transaction also says whether it is committed.
+        let has_begin = unit.iter().any(begins);
+        for ready in unit {
+            if !has_begin && ready.class.is_for_database() && self.state.transaction.is_none() {
+                self.begin(BeginMode::Deferred).await?;
+            }
+            self.run(ready, &mut results).await;
+            if !results.is_ok(results.ends.len() - 1) {
+                break;
             }
         }
-        match results.ends.into_iter().flatten().find_map(Result::err) {
-            Some(error) => Err(error),
-            None => Ok(results.json),
+        let json = results.into_whole()?;
+        match self.token()? {
+            Some(token) if !has_begin => self.commit(token).await.map(|()| json),
+            _ => Ok(json),
         }
     }
 
@@ -303,7 +324,14 @@ impl<'r> Stream<'r> {
             let condition = conditions[place].as_ref();
             if !condition.is_none_or(|condition| holds(condition, results, is_autocommit)) {
                 results.skip();
-            } else if is_autocommit && let Some(commit) = unit_end(&conditions, &ready, place) {
+            } else if is_autocommit
+                && let Some(commit) = unit_end(&conditions, &ready, place)
+                && ready[place + 1..commit]
+                    .iter()
+                    .flatten()
+                    .flatten()
+                    .all(Ready::fits_unit)
+            {
                 let unit = ready[place + 1..commit]
                     .iter_mut()
                     .filter_map(|ready| ready.take()?.ok());
@@ -322,11 +350,11 @@ impl<'r> Stream<'r> {
 
     /// Runs the statements between a BEGIN and its COMMIT as one atomic write. Adds the results of BEGIN, the statements,
     /// COMMIT, and the ROLLBACK that follows for the case of a failure.
-    async fn unit(&self, unit: Vec<Ready>, results: &mut Results) {
+    async fn unit(&mut self, unit: Vec<Ready>, results: &mut Results) {
         results.done(Counters::default());
         let statements = results.ends.len()..results.ends.len() + unit.len();
         let commit = statements.end;
-        let committed = self.send(unit, results).await;
+        let committed = self.send(unit, true, results).await;
         match committed {
             Err(error) => results.fail(error),
             Ok(()) if statements.into_iter().all(|place| results.is_ok(place)) => results.done(Counters::default()),
@@ -383,10 +411,11 @@ impl<'r> Stream<'r> {
                 Err(StatementError::of_sqlite(&format!("no such savepoint: {name}")))
             }
             (StatementClass::Read | StatementClass::Write(_) | StatementClass::Ignored(_), None) => {
-                if let Err(error) = self.send(vec![ready], results).await {
-                    results.fail(error);
-                }
-                return;
+                let sent = match ready.fits_unit() {
+                    true => self.send(vec![ready], false, results).await,
+                    false => self.send_alone(ready, results).await,
+                };
+                return sent.unwrap_or_else(|error| results.fail(error));
             }
         };
         match done {
@@ -498,6 +527,60 @@ impl<'r> Stream<'r> {
         }
     }
 
+    /// Runs a statement that asks for the counters of its connection, outside of a transaction: in one of its own, which begins with
+    /// the counters of this stream.
+    ///
+    /// # Errors
+    ///
+    /// That of the transaction; `results` has nothing of the statement then.
+    async fn send_alone(&mut self, ready: Ready, results: &mut Results) -> Result<(), StatementError> {
+        let mode = match ready.class {
+            StatementClass::Read => BeginMode::Read,
+            _ => BeginMode::Deferred,
+        };
+        self.begin(mode).await?;
+        let Some(token) = self.token()? else { return Ok(()) };
+        let statements = vec![ready.statement];
+        let served = self.service.transact(self.caller, token, statements, Kind::Request);
+        let reply = match served.await {
+            Ok(served) => served.answer,
+            Err(error) => {
+                self.rollback(token).await.ok();
+                return Err(error.into());
+            }
+        };
+        self.keep(&reply);
+        let result = reply.results.into_iter().next().unwrap_or_default();
+        let has_failed = matches!(result.kind, Some(OutcomeKind::Error(_)));
+        // Also after a failure, which may leave rows: as it would by itself.
+        let committed = self.commit(token).await;
+        self.state.has_failed = false;
+        if let (Err(error), false) = (committed, has_failed) {
+            // A violated foreign key leaves it open.
+            self.rollback(token).await.ok();
+            return Err(error);
+        }
+        let rowid = reply.counters.map(|counters| counters.last_insert_rowid);
+        add(&result, &ready.class, rowid, results);
+        Ok(())
+    }
+
+    /// Counts the rows of a statement that ran outside of a transaction, for [`Self::send_alone`].
+    fn count(&mut self, outcome: &StatementResult, class: &StatementClass, rowid: Option<i64>) {
+        let StatementClass::Write(counts @ (Counts::Rows | Counts::RowsAndRowid)) = class else {
+            return;
+        };
+        let (changes, rowid) = match &outcome.kind {
+            Some(OutcomeKind::Changes(changes)) => (changes.rows_affected, Some(changes.last_insert_id)),
+            Some(OutcomeKind::Rows(rows)) => (i64::try_from(rows.rows.len()).unwrap_or(i64::MAX), rowid),
+            Some(OutcomeKind::Error(_)) | None => return,
+        };
+        let (last, _, total) = self.state.counters.unwrap_or_default();
+        let has_rowid = *counts == Counts::RowsAndRowid && changes > 0;
+        let last = rowid.filter(|_| has_rowid).unwrap_or(last);
+        self.state.counters = Some((last, changes, total.saturating_add(changes)));
+    }
+
     /// Stores what a reply says of the transaction.
     fn keep(&mut self, reply: &TransactionReply) {
         if let Some(token) = reply.token {
@@ -508,12 +591,12 @@ impl<'r> Stream<'r> {
         }
     }
 
-    /// Runs statements outside of a transaction: one, or several that succeed or fail together. Adds a result for each.
+    /// Runs statements outside of a transaction. `is_atomic` says that they succeed or fail together. Adds a result for each.
     ///
     /// # Errors
     ///
     /// All statements succeeded, but not their COMMIT.
-    async fn send(&self, unit: Vec<Ready>, results: &mut Results) -> Result<(), StatementError> {
+    async fn send(&mut self, unit: Vec<Ready>, is_atomic: bool, results: &mut Results) -> Result<(), StatementError> {
         if unit.is_empty() {
             return Ok(());
         }
@@ -522,7 +605,7 @@ impl<'r> Stream<'r> {
         let sent = if only_reads {
             self.read(unit, results).await.map(|()| Ok(()))
         } else {
-            self.write(unit, results).await
+            self.write(unit, is_atomic, results).await
         };
         let committed = sent.unwrap_or_else(|error| {
             if results.ends.len() < end {
@@ -545,8 +628,15 @@ impl<'r> Stream<'r> {
     }
 
     /// Runs statements of which at least one writes.
-    async fn write(&self, unit: Vec<Ready>, results: &mut Results) -> Result<Result<(), StatementError>, Error> {
-        let mut statements = self.settings();
+    async fn write(
+        &mut self,
+        unit: Vec<Ready>,
+        is_atomic: bool,
+        results: &mut Results,
+    ) -> Result<Result<(), StatementError>, Error> {
+        // VACUUM must stand alone.
+        let is_alone = matches!(unit.as_slice(), [ready] if sql::begins_with(&ready.statement.sql, &["vacuum"]));
+        let mut statements = if is_alone { Vec::new() } else { self.settings() };
         let own = statements.len();
         let mut needs_rows = false;
         let mut classes = Vec::with_capacity(unit.len());
@@ -558,7 +648,7 @@ impl<'r> Stream<'r> {
             classes.push((class, is_returning));
         }
         let sql = Sql {
-            atomic: classes.len() > 1,
+            atomic: is_atomic,
             ..sql(statements)
         };
         let reply = if needs_rows {
@@ -591,6 +681,7 @@ impl<'r> Stream<'r> {
                 None
             };
             add(outcome, class, rowid, results);
+            self.count(outcome, class, rowid);
         }
         Ok(Ok(()))
     }
@@ -606,6 +697,10 @@ impl<'r> Stream<'r> {
 
     /// Describes the first statement of `text`.
     async fn describe(&mut self, text: &str, out: &mut Vec<u8>) -> Result<(), StatementError> {
+        if self.caller.identity.tables().is_some() {
+            let text = "a user who may only query some tables cannot have statements described";
+            return Err(Error::new(FailureKind::Unauthorized, text).into());
+        }
         let first = split(text).first().copied().unwrap_or_default();
         let description = match classify(first) {
             class if class.is_for_database() => {
@@ -736,97 +831,6 @@ fn sql(statements: Vec<Statement>) -> Sql {
             ..Read::default()
         }),
         ..Sql::default()
-    }
-}
-
-/// Shows the results of reads.
-async fn show(body: Body, results: &mut Results) -> Result<(), Error> {
-    let mut chunks = match body {
-        Body::Whole(bytes) => return show_chunk(&bytes, results).map(drop),
-        Body::Stream(chunks) => chunks,
-    };
-    while let Some(chunk) = chunks.next().await {
-        let chunk = chunk.map_err(|broken| Error::new(FailureKind::Failed, broken.to_string()))?;
-        if show_chunk(&chunk, results)? || !results.flush().await {
-            break;
-        }
-    }
-    Ok(())
-}
-
-/// Shows a piece of the results of reads. Returns whether it was the last.
-fn show_chunk(chunk: &[u8], results: &mut Results) -> Result<bool, Error> {
-    match replay(chunk, results).map_err(|malformed| Error::new(FailureKind::Failed, malformed.to_string()))? {
-        Replayed::More => Ok(false),
-        Replayed::Stopped => Ok(true),
-        Replayed::Ended(end) => end
-            .error
-            .map_or(Ok(true), |error| Err(Error::new(FailureKind::Refused, error))),
-    }
-}
-
-/// Returns the only value of a result, if that is an integer.
-fn integer(outcome: &StatementResult) -> Option<i64> {
-    let Some(OutcomeKind::Rows(rows)) = &outcome.kind else {
-        return None;
-    };
-    match rows.rows.first()?.cells.first()?.value {
-        Some(Value::Integer(value)) => Some(value),
-        _ => None,
-    }
-}
-
-/// Adds the result of a statement that went through the log or ran in a transaction. `rowid` is the last one after it, if that is
-/// known.
-fn add(outcome: &StatementResult, class: &StatementClass, rowid: Option<i64>, results: &mut Results) {
-    match &outcome.kind {
-        Some(OutcomeKind::Error(text)) => results.fail(StatementError::of_sqlite(text)),
-        Some(OutcomeKind::Rows(rows)) => add_rows(rows, class, rowid, results),
-        Some(OutcomeKind::Changes(changes)) => results.done(counters(class, *changes)),
-        // This kind of result comes from a newer release.
-        None => results.done(Counters::default()),
-    }
-}
-
-fn add_rows(rows: &Rows, class: &StatementClass, rowid: Option<i64>, results: &mut Results) {
-    let columns = Columns {
-        names: rows.names.clone(),
-        types: rows.types.clone(),
-        tables: Vec::new(),
-    };
-    let mut cells = Vec::new();
-    let mut flow = results.columns(&columns);
-    for row in &rows.rows {
-        if flow.is_break() {
-            return;
-        }
-        cells.clear();
-        cells.extend(row.cells.iter().map(CellRef::from));
-        flow = results.row(&cells);
-    }
-    match (&rows.error, class) {
-        (Some(error), _) => results.fail(StatementError::of_sqlite(error)),
-        // RETURNING has a row for each row that was changed.
-        (None, StatementClass::Write(counts @ (Counts::Rows | Counts::RowsAndRowid))) => results.complete(Counters {
-            rows: i64::try_from(rows.rows.len()).unwrap_or(i64::MAX),
-            rowid: rowid.filter(|_| *counts == Counts::RowsAndRowid),
-        }),
-        (None, _) => results.complete(Counters::default()),
-    }
-}
-
-/// Returns the counters that belong to a statement. SQLite keeps those of an earlier one where it has none.
-fn counters(class: &StatementClass, changes: Changes) -> Counters {
-    match class {
-        StatementClass::Write(Counts::Rows) => Counters {
-            rows: changes.rows_affected,
-            rowid: None,
-        },
-        StatementClass::Write(Counts::RowsAndRowid) => Counters {
-            rows: changes.rows_affected,
-            rowid: Some(changes.last_insert_id),
-        },
-        _ => Counters::default(),
     }
 }
 

@@ -614,3 +614,45 @@ async fn a_table_of_the_transaction_is_described() {
         "SQL_INPUT_ERROR"
     );
 }
+
+#[tokio::test]
+async fn counters_belong_to_a_stream() {
+    let world = World::leading().await;
+    execute(&world, "CREATE TABLE t(id INTEGER PRIMARY KEY, a)", json!([])).await;
+    let run = |sql: &str| json!([{ "type": "execute", "stmt": { "sql": sql } }]);
+    let first = pipeline(&world, &Value::Null, run("INSERT INTO t VALUES(10, 'x')")).await;
+    execute(&world, "INSERT INTO t VALUES(500, 'another client')", json!([])).await;
+    let second = pipeline(
+        &world,
+        &first["baton"],
+        run("INSERT INTO t(a) VALUES(last_insert_rowid())"),
+    )
+    .await;
+    let read = run("SELECT a, last_insert_rowid(), changes() FROM t ORDER BY id DESC LIMIT 1");
+    let third = pipeline(&world, &second["baton"], read).await;
+    let row = &third["results"][0]["response"]["result"]["rows"][0];
+    let values: Vec<_> = row
+        .as_array()
+        .unwrap()
+        .iter()
+        .map(|cell| cell["value"].clone())
+        .collect();
+    assert_eq!(values, ["10", "501", "1"]);
+}
+
+#[tokio::test]
+async fn a_batch_that_fails_leaves_nothing() {
+    let world = World::leading().await;
+    execute(&world, "CREATE TABLE t(a UNIQUE)", json!([])).await;
+    let failing = batch("SELECT 1", &["INSERT OR FAIL INTO t VALUES(1), (2), (1)"], "SELECT 1");
+    pipeline(&world, &Value::Null, failing).await;
+    // The oldest form of the protocol, with a statement that concerns the connection.
+    let old =
+        json!({ "statements": ["INSERT INTO t VALUES(3)", "PRAGMA foreign_keys", "INSERT INTO missing VALUES(1)"] });
+    assert_eq!(world.post("/", &old.to_string()).await.status, 400);
+    let open = json!({ "statements": ["BEGIN", "INSERT INTO t VALUES(4)"] });
+    world.post("/", &open.to_string()).await;
+    let read = "WITH all_rows AS (SELECT a FROM t) SELECT replace(count(*), '0', 'none') AS a FROM all_rows";
+    let left = execute(&world, read, json!([])).await;
+    assert_eq!(left["rows"][0][0]["value"], "none");
+}
