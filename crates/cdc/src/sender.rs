@@ -4,7 +4,7 @@ use std::io::{self, Write};
 use std::sync::atomic::Ordering::Relaxed;
 use std::time::Duration;
 
-use http::json::changes::{View, write_gap};
+use http::json::changes::{Parts, View, write_gap};
 use http::json::writer::{Pretty, Writer};
 use reqwest::StatusCode;
 use reqwest::header::CONTENT_TYPE;
@@ -34,6 +34,8 @@ pub struct Sender {
     service: Service,
     /// When the last delivered entry was written to a file, and that entry.
     stored: (Instant, u64),
+    /// The place within the entry that was added last.
+    parts: Parts,
 }
 
 /// Changes that are to be sent together.
@@ -78,6 +80,7 @@ impl Sender {
             view,
             node,
             service,
+            parts: Parts::default(),
         }
     }
 
@@ -109,6 +112,7 @@ impl Sender {
             });
         }
         let mut reader = changes.read_after(changes.delivered());
+        self.parts = Parts::default();
         while let Some(document) = self.next_document(&mut reader, stop).await {
             let delivery = match document.groups {
                 0 => Delivery::Delivered,
@@ -164,7 +168,7 @@ impl Sender {
     }
 
     /// Adds changes until the document is full. Returns true if there are no more for now.
-    fn fill(&self, document: &mut Document, reader: &mut ChangeReader) -> io::Result<bool> {
+    fn fill(&mut self, document: &mut Document, reader: &mut ChangeReader) -> io::Result<bool> {
         while document.groups < self.config.batch_groups_max {
             let Some(kept) = reader.read_next()? else {
                 document.complete_through = reader.position();
@@ -198,9 +202,12 @@ impl Sender {
         }
     }
 
-    fn add(&self, document: &mut Document, kept: &Kept) {
+    fn add(&mut self, document: &mut Document, kept: &Kept) {
         match kept {
-            Kept::Group(group) => document.groups += usize::from(self.view.write_group(&mut document.json, group)),
+            Kept::Group(group) => {
+                let is_written = self.view.write_group(&mut document.json, group, &mut self.parts);
+                document.groups += usize::from(is_written);
+            }
             Kept::Gap { from, to } => {
                 warn!(from, to, "row changes are missing, and cannot be sent");
                 write_gap(&mut document.json, *from, *to);

@@ -35,6 +35,9 @@ const RUN_INTERVAL: Duration = Duration::from_millis(20);
 /// Interval at which a query without changes looks whether anybody still watches it.
 const IDLE_INTERVAL: Duration = Duration::from_secs(1);
 
+/// Pause before a query runs again that this node could not run.
+const RETRY_PAUSE: Duration = Duration::from_millis(200);
+
 /// Maximum time for one run.
 const RUN_TIME_MAX: Duration = Duration::from_secs(10);
 
@@ -216,6 +219,7 @@ fn start(service: &Service, caller: &Caller, statement: Statement, key: &str) ->
         tables: None,
         versions: version_sender,
         checked: checked_sender,
+        ran_after: 0,
     };
     tokio::spawn(runner.run(Arc::downgrade(&live_query)));
     Ok(live_query)
@@ -232,6 +236,8 @@ struct Runner {
     tables: Option<BTreeSet<String>>,
     versions: watch::Sender<Arc<Version>>,
     checked: watch::Sender<u64>,
+    /// The last entry that was applied before the last run.
+    ran_after: u64,
 }
 
 impl Runner {
@@ -239,8 +245,9 @@ impl Runner {
         let mut is_changed = true;
         while live_query.strong_count() > 0 {
             let began = Instant::now();
-            if is_changed {
-                self.run_once().await;
+            if is_changed && !self.run_once().await {
+                tokio::time::sleep(RETRY_PAUSE).await;
+                continue;
             }
             self.checked.send_if_modified(|checked| {
                 let before = std::mem::replace(checked, self.reader.position().max(*checked));
@@ -249,12 +256,17 @@ impl Runner {
             if is_changed {
                 tokio::time::sleep_until(began + RUN_INTERVAL).await;
             }
-            tokio::select! {
-                () = self.reader.wait() => {}
-                () = tokio::time::sleep(IDLE_INTERVAL) => {}
-            }
-            is_changed = self.has_changed().await;
+            // Some writes change no row: those of a vector in place, and `PRAGMA user_version`.
+            let may_be_silent = tokio::select! {
+                () = self.reader.wait() => false,
+                () = tokio::time::sleep(IDLE_INTERVAL) => self.tables.is_none(),
+            };
+            is_changed = self.has_changed().await || may_be_silent && self.applied() > self.ran_after;
         }
+    }
+
+    fn applied(&self) -> u64 {
+        self.service.status().map_or(0, |status| status.applied.0)
     }
 
     /// Reads the changes since the last call, and returns whether one of them may change the result.
@@ -263,14 +275,16 @@ impl Runner {
         let (mut is_changed, mut has_other_schema) = (false, false);
         loop {
             match self.reader.read_next() {
-                Ok(Some(Kept::Group(group))) if group.index <= shown => {}
                 Ok(Some(Kept::Group(group))) => {
                     let is_schema = |change: &Change| !change.sql.is_empty();
-                    has_other_schema |= group.is_reset || group.changes.iter().any(is_schema);
-                    is_changed |= self.tables.as_ref().is_none_or(|tables| {
-                        let mut changed = group.tables.iter().map(|table| table.name.to_lowercase());
-                        changed.any(|table| tables.contains(&table))
-                    });
+                    // The tables may have been looked up before this entry, though the result shows it.
+                    has_other_schema |=
+                        group.index > self.ran_after && (group.is_reset || group.changes.iter().any(is_schema));
+                    is_changed |= group.index > shown
+                        && self.tables.as_ref().is_none_or(|tables| {
+                            let mut changed = group.tables.iter().map(|table| table.name.to_lowercase());
+                            changed.any(|table| tables.contains(&table))
+                        });
                 }
                 Ok(Some(Kept::Gap { .. })) => has_other_schema = true,
                 Ok(None) => break,
@@ -286,13 +300,19 @@ impl Runner {
         is_changed || has_other_schema
     }
 
-    async fn run_once(&mut self) {
+    /// Runs the query. Returns false if this node cannot now: it has too much to do, say.
+    async fn run_once(&mut self) -> bool {
+        let applied = self.applied();
+        self.ran_after = applied;
         if self.tables.is_none() {
             self.tables = self.find_tables().await;
         }
-        let applied = self.service.status().map_or(0, |status| status.applied.0);
         let statements = vec![self.statement.clone(), Statement::new(INDEX)];
-        let result = self.query(&self.caller, statements).await;
+        let result = match self.query(&self.caller, statements).await {
+            Err(None) => return false,
+            Err(Some(error)) => Err(error),
+            Ok(results) => Ok(results),
+        };
         let result = result.and_then(|mut results| {
             let index = results.pop().filter(|_| !results.is_empty());
             let index = index.and_then(|index| parse_numbers(index.ok()?.rows.first()?).first().copied());
@@ -315,6 +335,7 @@ impl Runner {
             let before = std::mem::replace(checked, shown.max(*checked).max(1));
             before != *checked
         });
+        true
     }
 
     /// Finds the tables that the query reads, by the pages that its program opens.
@@ -345,6 +366,10 @@ impl Runner {
         for row in &roots.rows {
             let (page, table): (i64, String) = serde_json::from_slice(&row.json).ok()?;
             if pages.contains(&page) {
+                // SQLite writes them itself, which is not captured.
+                if table.starts_with("sqlite_") {
+                    return None;
+                }
                 tables.insert(table.to_lowercase());
             }
         }
@@ -352,11 +377,15 @@ impl Runner {
     }
 
     /// Runs statements on one snapshot of this node's database.
+    ///
+    /// # Errors
+    ///
+    /// The message for the clients; `None` if this node cannot run them now.
     async fn query(
         &self,
         caller: &Caller,
         statements: Vec<Statement>,
-    ) -> Result<Vec<Result<ResultSet, String>>, String> {
+    ) -> Result<Vec<Result<ResultSet, String>>, Option<String>> {
         let sql = Sql {
             statements,
             atomic: true,
@@ -367,17 +396,22 @@ impl Runner {
             ..Sql::default()
         };
         let served = self.service.query(caller, sql, || ResultLines::new(&self.key)).await;
-        let lines = match served.map_err(|error| error.to_string())?.answer {
+        use FailureKind::{Busy, NoLeader, NotOpen, NotReady};
+        let served = served.map_err(|error| match error.kind() {
+            Busy | NoLeader | NotOpen | NotReady => None,
+            _ => Some(error.to_string()),
+        });
+        let lines = match served?.answer {
             Body::Whole(bytes) => bytes.to_vec(),
             Body::Stream(mut chunks) => {
                 let mut lines = Vec::new();
                 while let Some(chunk) = chunks.next().await {
-                    lines.extend_from_slice(&chunk.map_err(|broken| broken.0)?);
+                    lines.extend_from_slice(&chunk.map_err(|broken| Some(broken.0))?);
                     if lines.len() > RESULT_BYTES_MAX {
-                        return Err(format!(
+                        return Err(Some(format!(
                             "the result has more than {} MiB, and is too long to be watched: select less",
                             RESULT_BYTES_MAX >> 20
-                        ));
+                        )));
                     }
                 }
                 lines

@@ -47,8 +47,36 @@ pub struct FeedMessage {
 pub struct Feed {
     /// The client's part of the changes.
     pub view: View,
-    /// Number of messages that were sent of the entry whose end is still to come.
-    parts: u32,
+    parts: Parts,
+}
+
+/// Numbers the messages of an entry that has several. The default is the state between two entries.
+#[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
+pub struct Parts {
+    /// Number of messages that were written of the entry whose end is still to come.
+    count: u32,
+}
+
+impl Parts {
+    /// Checks whether `group` is the end of an entry of which a client has got the beginning.
+    fn ends_with(self, group: &ChangeGroup) -> bool {
+        self.count > 0 && !group.has_more
+    }
+
+    /// Adds the number of a message, unless it is the only one of its entry.
+    fn write_next(&mut self, json: &mut Writer, is_last: bool) {
+        if is_last && self.count == 0 {
+            return;
+        }
+        self.count += 1;
+        json.key("part");
+        json.integer(self.count);
+        if is_last {
+            json.key("last");
+            json.boolean(true);
+            self.count = 0;
+        }
+    }
 }
 
 impl View {
@@ -62,13 +90,14 @@ impl View {
     }
 
     /// Writes the changes of rows in `group` as an object. Returns false, and writes nothing, if there are none to see.
-    pub fn write_group(&self, json: &mut Writer, group: &ChangeGroup) -> bool {
+    pub fn write_group(&self, json: &mut Writer, group: &ChangeGroup, parts: &mut Parts) -> bool {
         let rows: Vec<&Change> = self.rows(group).collect();
-        if rows.is_empty() {
+        if rows.is_empty() && !parts.ends_with(group) {
             return false;
         }
         json.begin_object();
         self.write_rows(json, group, &rows);
+        parts.write_next(json, !group.has_more);
         json.end_object();
         true
     }
@@ -170,12 +199,15 @@ pub fn write_gap(json: &mut Writer, from: u64, to: u64) {
 impl Feed {
     /// Creates the feed of a client.
     pub fn new(view: View) -> Self {
-        Self { view, parts: 0 }
+        Self {
+            view,
+            parts: Parts::default(),
+        }
     }
 
     /// Returns the message that tells of a gap.
     pub fn gap(&mut self, from: u64, to: u64) -> FeedMessage {
-        self.parts = 0;
+        self.parts = Parts::default();
         let mut json = Writer::new(Pretty::No);
         write_gap(&mut json, from, to);
         FeedMessage {
@@ -202,7 +234,7 @@ impl Feed {
                 }
             }
         }
-        if pieces.is_empty() && self.parts > 0 && !group.has_more {
+        if pieces.is_empty() && self.parts.ends_with(group) {
             // The client waits for the end of this entry.
             pieces.push(Piece::Rows(Vec::new()));
         }
@@ -231,16 +263,7 @@ impl Feed {
                 json.integer(group.index);
             }
         }
-        if !is_last || self.parts > 0 {
-            self.parts += 1;
-            json.key("part");
-            json.integer(self.parts);
-        }
-        if is_last && self.parts > 0 {
-            json.key("last");
-            json.boolean(true);
-            self.parts = 0;
-        }
+        self.parts.write_next(&mut json, is_last);
         json.end_object();
         FeedMessage {
             json: json.out,

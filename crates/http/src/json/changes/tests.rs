@@ -3,7 +3,8 @@
 use command::changes::{Change, ChangeGroup, ChangeKind, ChangedTable};
 use command::request::{Cell, Value};
 
-use super::{Feed, View};
+use super::{Feed, Parts, View};
+use crate::json::writer::{Pretty, Writer};
 
 fn group(changes: Vec<Change>, has_more: bool) -> ChangeGroup {
     let table = |name: &str| ChangedTable {
@@ -80,4 +81,20 @@ fn an_entry_with_several_messages_has_numbered_parts() {
     let expected = r#"{"index":812,"commit_timestamp":1785500000123,"events":[],"part":3,"last":true}"#;
     assert_eq!(told, [(expected.to_owned(), Some(812))]);
     assert_eq!(texts(&mut feed, &group(vec![row(1, [None, None])], false)), []);
+}
+
+#[test]
+fn a_webhook_can_tell_the_parts_of_a_write() {
+    let (view, mut parts) = (View::all(), Parts::default());
+    let mut write = |rows: Vec<Change>, has_more| {
+        let mut json = Writer::new(Pretty::No);
+        view.write_group(&mut json, &group(rows, has_more), &mut parts);
+        let json = String::from_utf8(json.out).unwrap();
+        json.split_once(']').map(|(_, end)| end.to_owned())
+    };
+    let row = || vec![row(0, [None, None])];
+    assert_eq!(write(row(), true).unwrap(), ",\"part\":1}");
+    assert_eq!(write(Vec::new(), true), None);
+    assert_eq!(write(Vec::new(), false).unwrap(), ",\"part\":2,\"last\":true}");
+    assert_eq!(write(row(), false).unwrap(), "}");
 }
