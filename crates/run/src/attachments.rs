@@ -1,7 +1,7 @@
 //! Stores the application's other files, such as keys and uploads, whenever they are closed.
 //!
-//! They are not held like commits: after a takeover each file is as it was when it was last closed. An empty file counts as
-//! missing.
+//! They are not held like commits: after a takeover each file is as it was when it was last closed. A new file that is empty
+//! counts as missing.
 
 use std::collections::HashMap;
 use std::io;
@@ -65,7 +65,7 @@ impl Attachments {
                     let is_folder = flags.contains(ReadFlags::ISDIR);
                     // A new file has no content before it is closed.
                     let is_new_file = flags.contains(ReadFlags::CREATE) && !is_folder;
-                    if !is_new_file && !is_part(&name) {
+                    if !is_new_file && !is_part(&self.folder.join(folder).join(&name)) {
                         changed.push((folder.join(name), is_folder));
                     }
                 }
@@ -93,8 +93,8 @@ impl Attachments {
         let location = self.folder.join(path);
         match add_watch(&self.events, &location, flags) {
             Ok(watch) => self.watched.insert(watch, path.to_owned()),
-            // The application has removed it.
-            Err(rustix::io::Errno::NOENT) => return Ok(()),
+            // The application has removed it, or cannot read it either.
+            Err(rustix::io::Errno::NOENT | rustix::io::Errno::ACCESS) => return Ok(()),
             Err(error) => return Err(error.into()),
         };
         for entry in std::fs::read_dir(&location).into_iter().flatten().flatten() {
@@ -119,7 +119,7 @@ impl Attachments {
         for file in found
             .iter()
             .filter_map(|file| file.to_str())
-            .filter(|file| !is_part(file))
+            .filter(|file| !is_part(&self.folder.join(file)))
         {
             tracker().store_closed(file)?;
         }

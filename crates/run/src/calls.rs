@@ -9,7 +9,6 @@ use std::os::unix::ffi::OsStringExt as _;
 use std::path::{Path, PathBuf};
 use std::sync::mpsc::Sender;
 use std::sync::{Arc, Mutex, PoisonError};
-use std::time::Instant;
 
 use rustix::fs::{CWD, RenameFlags, renameat_with};
 
@@ -56,8 +55,8 @@ impl Calls {
                     return Reply::Continue;
                 };
                 self.judge(call, |tracker| {
-                    let verdict = tracker.truncate(&path, arguments[1], || reopen(call))?;
-                    Ok(reply(verdict, 0))
+                    tracker.truncate(&path, arguments[1])?;
+                    Ok(Reply::Continue)
                 })
             }
             #[cfg(target_arch = "x86_64")]
@@ -88,12 +87,7 @@ impl Calls {
             return Reply::Continue;
         }
         match work(&mut tracker) {
-            Ok(reply) => {
-                if !self.listener.is_waiting(call) {
-                    tracker.orphaned = Some(Instant::now());
-                }
-                reply
-            }
+            Ok(reply) => reply,
             Err(trouble) => {
                 let _ = self.events.send(Event::Trouble(trouble));
                 loop {

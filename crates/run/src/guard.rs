@@ -19,7 +19,7 @@ use std::sync::mpsc;
 use std::time::Duration;
 
 use rustix::io::{FdFlags, fcntl_setfd};
-use rustix::process::{Pid, Signal, WaitOptions, kill_process, set_child_subreaper, wait};
+use rustix::process::{Pid, Resource, Rlimit, Signal, WaitOptions, kill_process, prlimit, set_child_subreaper, wait};
 use tokio::signal::unix::{SignalKind, signal};
 
 use crate::cluster::tell;
@@ -78,7 +78,7 @@ impl Guard {
     /// # Errors
     ///
     /// The kernel cannot report system calls; the text says why.
-    pub fn start(command: &[String], lock: &impl AsFd) -> io::Result<(Guard, Listener)> {
+    pub fn start(command: &[String], lock: &impl AsFd, file_limit: Rlimit) -> io::Result<(Guard, Listener)> {
         let (socket, other) = UnixStream::pair()?;
         fcntl_setfd(&other, FdFlags::empty())?;
         fcntl_setfd(lock, FdFlags::empty())?;
@@ -87,7 +87,8 @@ impl Guard {
             .args(command)
             .spawn();
         fcntl_setfd(lock, FdFlags::CLOEXEC)?;
-        started?;
+        let guard = i32::try_from(started?.id()).ok().and_then(Pid::from_raw);
+        prlimit(guard, Resource::Nofile, file_limit)?;
         drop(other);
         let mut errno = [0; 4];
         (&socket).read_exact(&mut errno)?;

@@ -61,7 +61,7 @@ pub enum Error {
     /// A system call failed.
     #[error("{action}: {source}")]
     System {
-        /// What was tried.
+        /// The operation that failed.
         action: &'static str,
         /// The error of the operating system.
         source: io::Error,

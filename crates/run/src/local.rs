@@ -93,8 +93,8 @@ pub fn files(folder: &Path) -> io::Result<Vec<String>> {
     while let Some(current) = folders.pop() {
         let entries = match std::fs::read_dir(&current) {
             Ok(entries) => entries,
-            // The application has removed it.
-            Err(error) if error.kind() == io::ErrorKind::NotFound => continue,
+            // The application has removed it, or cannot read it either: `lost+found`.
+            Err(error) if matches!(error.kind(), io::ErrorKind::NotFound | io::ErrorKind::PermissionDenied) => continue,
             Err(error) => return Err(error),
         };
         for entry in entries {
@@ -102,7 +102,7 @@ pub fn files(folder: &Path) -> io::Result<Vec<String>> {
             let (path, kind) = (entry.path(), entry.file_type()?);
             if kind.is_dir() && entry.file_name() != OWN_FOLDER {
                 folders.push(path);
-            } else if kind.is_file() || kind.is_symlink() {
+            } else if kind.is_file() || kind.is_symlink() && path.is_file() {
                 let inside = path.strip_prefix(folder).ok().and_then(Path::to_str);
                 found.extend(inside.map(str::to_owned));
             }
@@ -157,7 +157,7 @@ pub struct Local {
     flushed: Cell<Instant>,
 }
 
-/// What is known here of the application.
+/// The state of the application, as known on this machine.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub struct Note {
     /// Name of the application.

@@ -19,6 +19,7 @@ use std::sync::{Arc, Mutex, OnceLock};
 use std::time::{Duration, Instant, SystemTime, UNIX_EPOCH};
 
 use ring::rand::SecureRandom as _;
+use rustix::process::{Resource, Rlimit, getrlimit, setrlimit};
 use serde_json::{Value, json};
 use tokio::runtime::Runtime;
 use tokio::signal::unix::{SignalKind, signal};
@@ -97,7 +98,7 @@ pub enum Event {
     Signal(Order),
 }
 
-/// What is left to do once the application has ended.
+/// The work that is left once the application has ended.
 enum Next {
     /// End with this code.
     Exit(i32),
@@ -112,6 +113,7 @@ enum Next {
 /// [`Error`]: something that the operator must change.
 pub fn run(access: &Arc<Access>, options: &Options) -> Result<i32, Error> {
     check_kernel()?;
+    let file_limit = raise_file_limit();
     let folder = prepare_folder(&options.folder)?;
     let local = open_local(&folder)?;
     let cluster = Cluster::new(access)?;
@@ -137,6 +139,7 @@ pub fn run(access: &Arc<Access>, options: &Options) -> Result<i32, Error> {
         is_import: false,
         former: None,
         is_running,
+        file_limit,
     };
     let copy = machine.follow()?;
     let ran = machine.own(copy, &events, &received);
@@ -148,13 +151,14 @@ pub fn run(access: &Arc<Access>, options: &Options) -> Result<i32, Error> {
         Next::Follow => {
             // A fresh process: threads that wait for the old application's calls end with this one.
             drop(machine);
+            let _ = setrlimit(Resource::Nofile, file_limit);
             let error = Command::new("/proc/self/exe").args(std::env::args_os().skip(1)).exec();
             Err(Error::system("start again")(error))
         }
     }
 }
 
-/// One machine that may run the application.
+/// A machine that may run the application.
 struct Machine<'a> {
     access: &'a Arc<Access>,
     options: &'a Options,
@@ -167,10 +171,12 @@ struct Machine<'a> {
     runtime: Runtime,
     /// Whether the local databases take the place of the cluster's.
     is_import: bool,
-    /// What the last supervisor here knew.
+    /// The knowledge of the last supervisor on this machine.
     former: Option<Note>,
     /// Whether there is an application that a signal must end first.
     is_running: Arc<AtomicBool>,
+    /// The application's limit of open files.
+    file_limit: Rlimit,
 }
 
 impl Machine<'_> {
@@ -427,7 +433,7 @@ impl Machine<'_> {
         last.store(tracker.owner.copy.last, Ordering::Relaxed);
         self.note(last.load(Ordering::Relaxed), false);
         self.flush_note();
-        let (started, listener) = Guard::start(&self.options.command, &self.local.lock)
+        let (started, listener) = Guard::start(&self.options.command, &self.local.lock, self.file_limit)
             .map_err(|error| Error::Refused(filter_refusal(&error)))?;
         let tracker = Arc::new(Mutex::new(tracker));
         let calls = Arc::new(Calls {
@@ -592,7 +598,7 @@ impl Machine<'_> {
     }
 }
 
-/// What a supervisor finds in its folder when it starts.
+/// The state of the folder in which a supervisor starts.
 #[derive(Default)]
 struct LocalState {
     /// Databases that the cluster does not have, or not as new.
@@ -818,6 +824,18 @@ fn own_host(nodes: &[String]) -> String {
         (!address.is_loopback()).then(|| address.to_string())
     });
     found.unwrap_or_else(|| "127.0.0.1".to_owned())
+}
+
+/// Allows as many open files as the system permits, for each stored file needs one. Returns the limit of before.
+fn raise_file_limit() -> Rlimit {
+    let limit = getrlimit(Resource::Nofile);
+    let raised = Rlimit {
+        current: limit.maximum,
+        ..limit
+    };
+    // Without it, a folder with many files ends with an error that names the limit.
+    let _ = setrlimit(Resource::Nofile, raised);
+    limit
 }
 
 fn machine_name() -> String {

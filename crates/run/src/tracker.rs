@@ -6,15 +6,15 @@
 //! | DELETE, TRUNCATE, PERSIST | the removal, cut or cleared header of the journal |
 //! | several databases at once | the removal of the super-journal that names their journals |
 //!
-//! Invariant: the cluster has a commit before anybody can see it here. If the application dies meanwhile, this process
-//! performs the call all the same.
+//! Invariant: the cluster has a commit before anybody can see it here. If the process dies meanwhile, its call is not
+//! performed. The next process that opens the database undoes what the dead one has written, which is stored like a commit.
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::fs::{File, Metadata};
 use std::io;
 use std::os::unix::fs::{FileExt as _, MetadataExt as _};
 use std::path::{Path, PathBuf};
-use std::time::{Duration, Instant, SystemTime};
+use std::time::{Duration, SystemTime};
 
 use crate::cluster::tell;
 use crate::copy::Copy;
@@ -27,10 +27,6 @@ const JOURNAL_MAGIC: [u8; 8] = [0xd9, 0xd5, 0x05, 0xf9, 0x20, 0xa1, 0x63, 0xd7];
 
 /// Time after the last write that was seen, within which the file system may still date the file.
 const CLOCK_SLACK: Duration = Duration::from_secs(1);
-
-/// Time for which another process may go on to play back a journal that is gone. Its owner was killed while it committed, and that
-/// commit was carried through.
-const ROLLBACK_TIME_MAX: Duration = Duration::from_secs(10);
 
 /// First pages that a new file may get without a journal: `VACUUM INTO` writes whole databases like that.
 const FIRST_PAGES_MAX: usize = 4;
@@ -95,9 +91,14 @@ fn is_super_journal(path: &str) -> bool {
     end.is_some_and(|end| end.len() == 9 && end.chars().all(|digit| digit.is_ascii_hexdigit()))
 }
 
-/// Returns whether a file belongs to a database: its journal, or its WAL.
-pub fn is_part(path: &str) -> bool {
-    !matches!(Part::of(path), Part::Database(_))
+/// Returns whether a file belongs to a database in the same folder: its journal, or its WAL.
+pub fn is_part(location: &Path) -> bool {
+    let Some(path) = location.to_str() else { return false };
+    match Part::of(path) {
+        Part::Database(_) => false,
+        Part::Wal(database) | Part::Journal(database) => Path::new(database).exists(),
+        Part::SuperJournal | Part::SharedMemory => true,
+    }
 }
 
 /// A database of the application.
@@ -144,8 +145,6 @@ pub struct Tracker {
     /// Stores the commits.
     pub owner: Owner,
     databases: BTreeMap<String, Database>,
-    /// Time when a call was last carried through whose process had died.
-    pub orphaned: Option<Instant>,
 }
 
 impl Tracker {
@@ -168,7 +167,6 @@ impl Tracker {
             folder: folder.to_owned(),
             owner,
             databases,
-            orphaned: None,
         })
     }
 
@@ -203,18 +201,11 @@ impl Tracker {
         (bytes, offset): (&[u8], u64),
         open: impl Fn() -> io::Result<File>,
     ) -> Result<Verdict, Trouble> {
-        match Part::of(path) {
+        match self.part(path) {
             Part::Wal(database) => self.write_wal(database, (bytes, offset), open),
             Part::Journal(database) if offset == 0 && bytes.iter().all(|byte| *byte == 0) => {
-                if !has_journal(&self.folder, database) {
-                    return Ok(Verdict::Permit);
-                }
-                let Some(journal) = open_of_living(open)? else {
-                    return Ok(Verdict::Permit);
-                };
-                self.commit_journals(&[database.to_owned()])?;
-                journal.write_all_at(bytes, offset)?;
-                Ok(Verdict::Done)
+                self.end_journal(database)?;
+                Ok(Verdict::Permit)
             }
             Part::Database(path) => self.write_page(path, bytes, offset),
             Part::Journal(_) | Part::SuperJournal | Part::SharedMemory => Ok(Verdict::Permit),
@@ -226,33 +217,18 @@ impl Tracker {
     /// # Errors
     ///
     /// [`Trouble`]; the application must be ended then.
-    pub fn truncate(
-        &mut self,
-        path: &str,
-        length: u64,
-        open: impl Fn() -> io::Result<File>,
-    ) -> Result<Verdict, Trouble> {
-        match Part::of(path) {
-            Part::Journal(database) if length == 0 && has_journal(&self.folder, database) => {
-                let Some(journal) = open_of_living(open)? else {
-                    return Ok(Verdict::Permit);
-                };
-                self.commit_journals(&[database.to_owned()])?;
-                journal.set_len(0)?;
-                Ok(Verdict::Done)
-            }
-            Part::Wal(database) if length == 0 => {
-                self.end_wal(database)?;
-                Ok(Verdict::Permit)
-            }
+    pub fn truncate(&mut self, path: &str, length: u64) -> Result<(), Trouble> {
+        match self.part(path) {
+            Part::Journal(database) if length == 0 => self.end_journal(database)?,
+            Part::Wal(database) if length == 0 => self.end_wal(database)?,
             Part::Database(path) => {
                 if let Some(database) = self.databases.get_mut(path) {
                     database.written_at = SystemTime::now();
                 }
-                Ok(Verdict::Permit)
             }
-            _ => Ok(Verdict::Permit),
+            _ => {}
         }
+        Ok(())
     }
 
     /// Notes that the file at `path` is emptied: a copy of another one takes its place.
@@ -268,43 +244,40 @@ impl Tracker {
     ///
     /// [`Trouble`]; the application must be ended then.
     pub fn unlink(&mut self, path: &str) -> Result<Verdict, Trouble> {
-        match Part::of(path) {
-            Part::Journal(database) if has_journal(&self.folder, database) || self.is_played_back(database) => {
-                self.commit_journals(&[database.to_owned()])?;
-            }
+        match self.part(path) {
+            Part::Journal(database) => self.end_journal(database)?,
             Part::SuperJournal => {
                 let journals = self.journals_of(path)?;
                 self.commit_journals(&journals)?;
             }
-            Part::Wal(database) => {
-                self.end_wal(database)?;
-                return Ok(Verdict::Permit);
-            }
+            Part::Wal(database) => self.end_wal(database)?,
             Part::Database(database) if self.databases.contains_key(database) => {
                 self.remove(&[database.to_owned()])?;
+                return match std::fs::remove_file(self.folder.join(path)) {
+                    Err(error) if error.kind() != io::ErrorKind::NotFound => Err(error.into()),
+                    _ => Ok(Verdict::Done),
+                };
             }
-            // The commit that this process wants to undo was carried through, and its journal is gone.
-            Part::Journal(database) if self.is_orphaned() && self.databases.contains_key(database) => {}
-            _ => return Ok(Verdict::Permit),
+            Part::Database(_) | Part::SharedMemory => {}
         }
-        match std::fs::remove_file(self.folder.join(path)) {
-            Err(error) if error.kind() != io::ErrorKind::NotFound => Err(error.into()),
-            _ => Ok(Verdict::Done),
+        Ok(Verdict::Permit)
+    }
+
+    /// Returns what the file at `path` is. Databases may have any name.
+    fn part<'p>(&self, path: &'p str) -> Part<'p> {
+        if self.databases.contains_key(path) {
+            Part::Database(path)
+        } else {
+            Part::of(path)
         }
     }
 
-    /// Returns whether a commit was carried through a moment ago whose process had died.
-    fn is_orphaned(&self) -> bool {
-        self.orphaned.is_some_and(|at| at.elapsed() < ROLLBACK_TIME_MAX)
-    }
-
-    /// Returns whether pages were written from a journal that is gone.
-    fn is_played_back(&self, path: &str) -> bool {
-        let is_written = self
-            .databases
-            .get(path)
-            .is_some_and(|database| !database.written.is_empty());
-        is_written && !has_wal(&self.folder, path)
+    /// Stores the transaction whose journal is about to become invalid: it was committed, or undone after a process had died.
+    fn end_journal(&mut self, database: &str) -> Result<(), Trouble> {
+        if has_journal(&self.folder, database) {
+            self.commit_journals(&[database.to_owned()])?;
+        }
+        Ok(())
     }
 
     /// Stores what a rename has brought to `to` and taken from `from`, after it was done.
@@ -348,7 +321,15 @@ impl Tracker {
             // A transaction is under way, and its commit will be held.
             return Ok(());
         }
-        self.store_whole(&[path.to_owned()])
+        let modified = self.metadata(path)?.modified()?;
+        self.store_whole(&[path.to_owned()])?;
+        if let Some(database) = self.databases.get_mut(path)
+            && SystemTime::now() < modified + CLOCK_SLACK
+        {
+            // Perhaps it was somebody else who has closed it, and the copy goes on.
+            (database.is_rewritten, database.is_uncertain) = (true, true);
+        }
+        Ok(())
     }
 
     /// Removes the file at `path`, or all files below that folder, from the cluster if they are gone here.
@@ -372,7 +353,8 @@ impl Tracker {
         let metadata = file.metadata()?;
         let length = metadata.len();
         let live = self.owner.copy.live().get(path).copied();
-        if length == 0 || live.is_some_and(|id| is_equal(&file, length, &self.owner.copy, id).unwrap_or(false)) {
+        let is_new = length == 0 && (live.is_none() || self.databases.contains_key(path));
+        if is_new || live.is_some_and(|id| is_equal(&file, length, &self.owner.copy, id).unwrap_or(false)) {
             return Ok(());
         }
         let id = self
@@ -391,7 +373,10 @@ impl Tracker {
 
     /// Returns the databases whose journals a super-journal names.
     fn journals_of(&self, path: &str) -> Result<Vec<String>, Trouble> {
-        let names = std::fs::read(self.folder.join(path))?;
+        let names = match std::fs::read(self.folder.join(path)) {
+            Err(error) if error.kind() == io::ErrorKind::NotFound => Vec::new(),
+            names => names?,
+        };
         let names = names
             .split(|byte| *byte == 0)
             .filter_map(|name| std::str::from_utf8(name).ok());
@@ -428,10 +413,9 @@ impl Tracker {
             // No database, as far as anybody can tell.
             return Ok(Verdict::Permit);
         }
-        let is_played_back = self.is_orphaned();
         let location = self.folder.join(path);
         let database = self.database(path)?;
-        if !is_safe && !is_played_back && !database.is_rewritten {
+        if !is_safe && !database.is_rewritten {
             database.first_pages += usize::from(is_first);
             if database.id.is_some() || database.first_pages > FIRST_PAGES_MAX {
                 return Err(Trouble::Unprotected(format!(
@@ -566,8 +550,14 @@ impl Tracker {
         let Some(database) = self.databases.get_mut(path) else {
             return Ok(());
         };
-        let (Some(id), Some((file, _, wal))) = (database.id, database.wal.take()) else {
+        let Some((file, _, wal)) = database.wal.take() else {
             return Ok(());
+        };
+        let content = Content::of(File::open(folder.join(path))?)?;
+        let id = match database.id {
+            _ if content.page_size == 0 => return Ok(()),
+            Some(id) if !database.is_uncertain => id,
+            _ => return store_all(owner, &mut [(path, database, content)], folder),
         };
         if wal.has_commits() {
             let whole = Upcoming {
@@ -576,7 +566,6 @@ impl Tracker {
                 offset: 0,
             };
             let last = wal.pages_in(&whole, wal.before_last()..wal.committed())?;
-            let content = Content::of(File::open(folder.join(path))?)?;
             let mut transaction = owner.begin();
             transaction.open(id, Some(content.length()))?;
             for page in last.into_keys().filter(|page| *page <= content.pages) {

@@ -132,7 +132,7 @@ struct Previous {
     checksum: Checksum,
 }
 
-/// What a write does to commits that are stored already.
+/// The effect of a write on commits that are stored already.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub enum Overwrites {
     /// Nothing.
@@ -244,7 +244,8 @@ impl Wal {
         let frame = self.frame_at(next.offset);
         // The header of a frame names the round of the file. Another one means that the header of the file was changed unseen.
         let is_header = next.bytes.len() >= FRAME_HEADER_BYTES && next.offset == self.frame_offset(frame);
-        if is_header && next.bytes[8..16] != header.salt {
+        // While a long transaction has frames that it will change once more, SQLite leaves zeros there.
+        if is_header && next.bytes[8..16] != header.salt && next.bytes[8..16] != [0; 8] {
             return Ok(Overwrites::Unknown);
         }
         if frame >= self.committed || next.is_repetition()? {

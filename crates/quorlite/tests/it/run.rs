@@ -12,7 +12,7 @@ use crate::ports::free_port;
 
 const APPLICATION: &str = concat!(env!("CARGO_MANIFEST_DIR"), "/tests/run/notes.py");
 
-/// One `quorlite run` with the application.
+/// A `quorlite run` with the application.
 struct Machine<'n> {
     node: &'n Node,
     folder: PathBuf,
