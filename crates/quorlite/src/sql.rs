@@ -46,6 +46,8 @@ const SWITCHES: &[&str] = &[
 pub enum Control<'t> {
     /// `BEGIN`, of whatever kind, or `START TRANSACTION`.
     Begin,
+    /// `BEGIN`, `START` or `SAVEPOINT` with a syntax error. The statements behind it were meant to be part of a transaction.
+    InvalidBegin,
     /// `COMMIT` or `END`.
     Commit,
     /// `ROLLBACK` of the whole transaction, or `ABORT`.
@@ -139,7 +141,7 @@ pub fn goes_on(text: &str, next: &str) -> bool {
     match first.kind {
         Kind::Symbol if [".", ";", "\\"].contains(&word) => false,
         _ if is_trigger(&words) && !ends_trigger(&words) => true,
-        Kind::Word if VERBS.iter().any(|verb| verb.eq_ignore_ascii_case(word)) => false,
+        Kind::Word if is_one_of(word, VERBS) => false,
         Kind::Word => is_keyword(word) || count("(") > count(")"),
         _ => true,
     }
@@ -177,22 +179,80 @@ fn ends_trigger(words: &[&str]) -> bool {
     matches!(words, [.., ";", end] if end.eq_ignore_ascii_case("END"))
 }
 
-/// Returns the effect of `statement` on the transaction, if it has one. The body of a trigger has none.
+/// Words that may follow BEGIN or START. Most are PostgreSQL's, and change nothing here.
+const MODES: &[&str] = &[
+    ",",
+    "COMMITTED",
+    "CONCURRENT",
+    "DEFERRABLE",
+    "DEFERRED",
+    "EXCLUSIVE",
+    "IMMEDIATE",
+    "ISOLATION",
+    "LEVEL",
+    "NOT",
+    "ONLY",
+    "READ",
+    "READONLY",
+    "REPEATABLE",
+    "SERIALIZABLE",
+    "TRANSACTION",
+    "UNCOMMITTED",
+    "WORK",
+    "WRITE",
+];
+
+/// Returns the effect of `statement` on the transaction, if it has one. The body of a trigger has none, nor has a COMMIT or
+/// ROLLBACK with another statement behind a lost semicolon: SQLite refuses that.
 pub fn control(statement: &str) -> Option<Control<'_>> {
-    let first = words(statement).next()?.to_ascii_uppercase();
-    let name = || {
-        let last = words(statement).last().unwrap_or_default();
-        last.trim_matches(|c| "\"'`[]".contains(c))
+    let mut words = words(statement);
+    let first = words.next()?.to_ascii_uppercase();
+    let rest = |skipped: &[&str]| -> Vec<&str> {
+        let mut rest = words.peekable();
+        let mut is_after_transaction = false;
+        while let Some(word) = rest.next_if(|word| is_one_of(word, skipped)) {
+            is_after_transaction = word.eq_ignore_ascii_case("TRANSACTION");
+        }
+        // SQLite allows a name here, and ignores it.
+        rest.next_if(|word| is_after_transaction && !is_keyword(word));
+        // No such statement is longer than `TO SAVEPOINT name`.
+        rest.take(4).collect()
     };
-    Some(match first.as_str() {
-        "BEGIN" | "START" => Control::Begin,
-        "COMMIT" | "END" => Control::Commit,
-        "ROLLBACK" if words(statement).any(|word| word.eq_ignore_ascii_case("TO")) => Control::RollbackTo(name()),
-        "ROLLBACK" | "ABORT" => Control::Rollback,
-        "SAVEPOINT" => Control::Savepoint(name()),
-        "RELEASE" => Control::Release(name()),
-        _ => return None,
-    })
+    match first.as_str() {
+        "BEGIN" | "START" => match rest(MODES)[..] {
+            [] => Some(Control::Begin),
+            _ => Some(Control::InvalidBegin),
+        },
+        "SAVEPOINT" => match rest(&[])[..] {
+            [name] => Some(Control::Savepoint(unquoted(name))),
+            _ => Some(Control::InvalidBegin),
+        },
+        "COMMIT" | "END" => rest(&["TRANSACTION", "WORK"]).is_empty().then_some(Control::Commit),
+        "RELEASE" => savepoint(&rest(&[])).map(Control::Release),
+        "ROLLBACK" | "ABORT" => match &rest(&["TRANSACTION", "WORK"])[..] {
+            [] => Some(Control::Rollback),
+            [to, words @ ..] if to.eq_ignore_ascii_case("TO") => savepoint(words).map(Control::RollbackTo),
+            _ => None,
+        },
+        _ => None,
+    }
+}
+
+/// Returns the name in the words `[SAVEPOINT] name`.
+fn savepoint<'t>(words: &[&'t str]) -> Option<&'t str> {
+    match words {
+        [name] => Some(unquoted(name)),
+        [keyword, name] if keyword.eq_ignore_ascii_case("SAVEPOINT") => Some(unquoted(name)),
+        _ => None,
+    }
+}
+
+fn unquoted(name: &str) -> &str {
+    name.trim_matches(['"', '\'', '`', '[', ']'])
+}
+
+fn is_one_of(word: &str, known: &[&str]) -> bool {
+    known.iter().any(|known| known.eq_ignore_ascii_case(word))
 }
 
 /// Returns whether `statement`, which begins or ends a transaction, is known to PostgreSQL and not to SQLite.
@@ -227,8 +287,7 @@ pub fn switch(statement: &str) -> Option<String> {
 pub fn is_on(statement: &str) -> bool {
     let value = words(statement).skip_while(|word| !["=", "("].contains(word)).nth(1);
     let value = value.unwrap_or_default().trim_matches(['\'', '"']);
-    let is_on = ["ON", "YES", "TRUE"].iter().any(|on| on.eq_ignore_ascii_case(value));
-    is_on || value.parse::<i64>().is_ok_and(|number| number != 0)
+    is_one_of(value, &["ON", "YES", "TRUE"]) || value.parse::<i64>().is_ok_and(|number| number != 0)
 }
 
 /// Returns whether `statement` is the PRAGMA after which a dump writes its virtual tables into the schema.

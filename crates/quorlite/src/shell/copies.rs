@@ -153,6 +153,11 @@ fn inspect(path: &Path) -> Result<(bool, u64), Failure> {
 
 /// Runs a file of SQL. In a piped script each of its lines is a statement. Otherwise a statement ends with a semicolon.
 pub fn read(session: &mut Session, argument: &str) -> Result<(), Failure> {
+    if session.is_reading {
+        return Err(Failure::Usage(
+            ".read cannot stand in a file that another .read runs".to_owned(),
+        ));
+    }
     let path = file(argument, "an input file to read from")?;
     let lines = Lines::new(File::open(&path).map_err(Failure::file(&path))?, &path);
     session.is_reading = true;

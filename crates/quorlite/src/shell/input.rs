@@ -355,7 +355,7 @@ const UNFINISHED: &str = "The statement before this is not finished: end it with
 
 /// Returns the name in the prompt: the node, with a star while a transaction is open.
 fn name(session: &Session) -> String {
-    let mark = if session.transaction.token().is_some() { "*" } else { "" };
+    let mark = session.transaction.mark();
     format!("{}{mark}", session.client.host())
 }
 
@@ -464,7 +464,7 @@ fn piped(session: &mut Session, lines: &mut Lines) -> Result<(), Failure> {
     Ok(())
 }
 
-/// Runs the lines of a file for `.read`: SQL, and no dot commands.
+/// Runs the lines of a file for `.read`: SQL, and dot commands between the statements.
 ///
 /// # Errors
 ///
@@ -472,7 +472,9 @@ fn piped(session: &mut Session, lines: &mut Lines) -> Result<(), Failure> {
 pub fn run_file(session: &mut Session, mut lines: Lines) -> Result<(), Failure> {
     while let Some(line) = lines.next()? {
         let is_blank = line.trim().is_empty() || line.trim_start().starts_with("--");
-        if !is_blank || lines.is_within() {
+        if !lines.is_within() && line.starts_with('.') {
+            session.run(&line);
+        } else if !is_blank || lines.is_within() {
             run_line(session, &mut lines, &line)?;
         }
     }
@@ -529,6 +531,7 @@ pub struct Lines {
     started: String,
     /// The lines so far of a statement that a semicolon will end.
     statement: String,
+    has_begun: bool,
 }
 
 impl Lines {
@@ -540,6 +543,7 @@ impl Lines {
             ahead: VecDeque::new(),
             started: String::new(),
             statement: String::new(),
+            has_begun: false,
         }
     }
 
@@ -640,7 +644,14 @@ impl Lines {
         if line.last() == Some(&b'\n') {
             line.pop();
         }
-        Ok(Some(String::from_utf8_lossy(&line).into_owned()))
+        let line = String::from_utf8_lossy(&line);
+        // Windows begins texts with this mark, which SQLite skips.
+        let mark = if std::mem::replace(&mut self.has_begun, true) {
+            ""
+        } else {
+            "\u{feff}"
+        };
+        Ok(Some(line.strip_prefix(mark).unwrap_or(&line).to_owned()))
     }
 }
 

@@ -7,6 +7,7 @@
 //!    │                    └─ an error: nothing is sent, whatever follows until COMMIT or ROLLBACK
 //!    │ typed BEGIN                         COMMIT
 //!    └───────────► Open: each statement runs ─────► done, or a conflict
+//!                    └─ BEGIN fails, or the server ends it: Lost, where nothing runs until COMMIT, ROLLBACK or BEGIN
 //! ```
 //!
 //! Nobody reads the results of a script before it goes on. One request spares it a round trip for each statement, and takes the
@@ -33,6 +34,8 @@ const COMMITS_MAX: u32 = 5;
 /// Pause before a COMMIT is sent again.
 const COMMIT_PAUSE: Duration = Duration::from_millis(300);
 
+const LOST: &str =
+    "not run: the transaction has failed, and nothing of it took effect: enter ROLLBACK, and begin again";
 const NESTED: &str = "cannot start a transaction within a transaction";
 const TOO_LARGE: &str = "a transaction of more than 100 MB is too large for one request. Put it into a file and load that with \
                          .restore FILE";
@@ -59,6 +62,9 @@ enum State {
     None,
     Collecting(OpenTransaction),
     Open(ServerTransaction),
+    /// BEGIN has failed, or the server has ended the transaction before its COMMIT. The statements that follow belong to it, and must
+    /// not run by themselves.
+    Lost,
 }
 
 /// A transaction on the server.
@@ -80,6 +86,8 @@ struct OpenTransaction {
     savepoints: Vec<(String, usize)>,
     /// A SAVEPOINT began the transaction. Its RELEASE commits.
     is_savepoint: bool,
+    /// `BEGIN READONLY` began the transaction.
+    is_read_only: bool,
     /// BEGIN ended with a semicolon. Then each statement does, and may take several lines.
     has_semicolons: bool,
     /// The first error, which prevents the COMMIT.
@@ -96,7 +104,16 @@ impl Transaction {
     pub fn token(&self) -> Option<&str> {
         match &self.state {
             State::Open(open) => Some(&open.token),
-            State::None | State::Collecting(_) => None,
+            State::None | State::Collecting(_) | State::Lost => None,
+        }
+    }
+
+    /// Returns the mark of the prompt: for an open transaction, and for one that has failed.
+    pub fn mark(&self) -> &'static str {
+        match self.state {
+            State::Open(_) => "*",
+            State::Lost => "!",
+            State::None | State::Collecting(_) => "",
         }
     }
 
@@ -115,7 +132,7 @@ impl Transaction {
             State::Collecting(_) if !ADMITTED.contains(&name) => Err(Failure::Usage(format!(
                 "{name} cannot be part of a transaction: move it before BEGIN or behind COMMIT"
             ))),
-            State::Open(_) if OUTSIDE.contains(&name) => Err(Failure::Usage(format!(
+            State::Open(_) | State::Lost if OUTSIDE.contains(&name) => Err(Failure::Usage(format!(
                 "{name} cannot be part of a transaction: enter COMMIT or ROLLBACK first"
             ))),
             _ => Ok(()),
@@ -155,6 +172,7 @@ impl OpenTransaction {
     fn add(&mut self, statement: &str, control: Option<Control<'_>>) -> Result<(), Failure> {
         match control {
             Some(Control::Begin) => return Err(Failure::Usage(NESTED.to_owned())),
+            Some(Control::InvalidBegin) => return Err(invalid_begin(statement)),
             Some(Control::Savepoint(name)) => self.savepoints.push((name.to_owned(), self.statements.len())),
             Some(Control::Release(name)) => self.savepoints.truncate(self.find(name)?),
             Some(Control::RollbackTo(name)) => {
@@ -164,6 +182,9 @@ impl OpenTransaction {
                 self.bytes = self.statements.iter().map(String::len).sum();
             }
             _ if self.error.is_some() => {}
+            _ if self.is_read_only && !sql::may_only_read(statement) => {
+                return Err(Failure::Usage("attempt to write a readonly database".to_owned()));
+            }
             _ => {
                 self.bytes += statement.len();
                 if self.bytes as u64 > REQUEST_BYTES_MAX {
@@ -195,7 +216,7 @@ pub fn run(session: &mut Session, text: &str) -> Result<(), Failure> {
         return run_at_once(session, text, &statements);
     }
     let is_typed = session.source == Source::Keys && !session.is_reading;
-    if is_typed || session.transaction.token().is_some() {
+    if is_typed || matches!(session.transaction.state, State::Open(_) | State::Lost) {
         return statements
             .into_iter()
             .try_for_each(|statement| run_typed(session, statement));
@@ -213,9 +234,29 @@ pub fn run(session: &mut Session, text: &str) -> Result<(), Failure> {
 /// Runs a typed statement: in the transaction on the server, if one is open. A failure stops those behind it.
 fn run_typed(session: &mut Session, statement: &str) -> Result<(), Failure> {
     let control = sql::control(statement);
+    if matches!(session.transaction.state, State::Lost) {
+        return match control {
+            Some(Control::Rollback) => {
+                session.transaction.state = State::None;
+                Ok(())
+            }
+            Some(Control::Commit) => {
+                session.transaction.state = State::None;
+                Err(Failure::Usage(
+                    "nothing was committed: the transaction had failed before".to_owned(),
+                ))
+            }
+            Some(Control::Begin) => begin(session, sql::transaction_mode(statement)),
+            _ => Err(Failure::Usage(LOST.to_owned())),
+        };
+    }
     let State::Open(open) = &session.transaction.state else {
         return match control {
             Some(Control::Begin) => begin(session, sql::transaction_mode(statement)),
+            Some(Control::InvalidBegin) => {
+                session.transaction.state = State::Lost;
+                Err(invalid_begin(statement))
+            }
             Some(Control::Savepoint(_)) => {
                 begin(session, "deferred")?;
                 if let State::Open(open) = &mut session.transaction.state {
@@ -231,10 +272,7 @@ fn run_typed(session: &mut Session, statement: &str) -> Result<(), Failure> {
         Some(Control::Begin) => Err(Failure::Usage(NESTED.to_owned())),
         Some(Control::Commit) => commit_open(session),
         Some(Control::Release(name)) if open.is_savepoint && open.place(name) == Some(0) => commit_open(session),
-        Some(Control::Rollback) => {
-            abandon(session);
-            Ok(())
-        }
+        Some(Control::Rollback) => rollback_open(session),
         _ => run_within(session, statement, control),
     }
 }
@@ -243,8 +281,17 @@ fn no_savepoint(name: &str) -> Failure {
     Failure::Usage(format!("no such savepoint: {name}"))
 }
 
+fn invalid_begin(statement: &str) -> Failure {
+    Failure::Usage(format!(
+        "syntax error, or a missing semicolon, in: {}",
+        excerpt(statement)
+    ))
+}
+
 /// Begins a transaction on the server, with the settings of the PRAGMAs that were entered before it.
 fn begin(session: &mut Session, mode: &str) -> Result<(), Failure> {
+    // This state remains if the request fails.
+    session.transaction.state = State::Lost;
     let mut pragmas = session.transaction.pragmas.clone();
     // SQLite ignores this one within a transaction.
     let foreign_keys = pragmas.remove("foreign_keys").map(|pragma| sql::is_on(&pragma));
@@ -282,13 +329,14 @@ fn run_within(session: &mut Session, statement: &str, control: Option<Control<'_
         }
         // The server has ended the transaction, and says why.
         Err(Failure::Status { status, body }) if status == StatusCode::CONFLICT => {
-            session.transaction.state = State::None;
+            session.transaction.state = State::Lost;
             Err(Failure::Request(error_in(
                 &serde_json::from_str(&body).unwrap_or_default(),
             )))
         }
         Err(failure @ (Failure::Interrupted | Failure::Lost(_) | Failure::Timeout(_))) => {
             abandon(session);
+            session.transaction.state = State::Lost;
             session.say_error("The transaction was rolled back, since this statement had no answer.")?;
             Err(failure)
         }
@@ -333,6 +381,18 @@ fn commit_open(session: &mut Session) -> Result<(), Failure> {
         }
         tries += 1;
         session.client.pause(COMMIT_PAUSE)?;
+    }
+}
+
+/// Rolls the open transaction back. After a COMMIT that was cut off, the server may say that it is committed.
+fn rollback_open(session: &mut Session) -> Result<(), Failure> {
+    let request = Request::post("db/transaction/rollback", None).part_of(session.transaction.token());
+    let answer = session.client.send(&request);
+    session.transaction.state = State::None;
+    let answer = answer?;
+    match answer.status() {
+        StatusCode::CONFLICT => Err(Failure::Request(error_in(&answer.json()?))),
+        _ => answer.ok().map(drop),
     }
 }
 
@@ -402,7 +462,7 @@ fn is_whole(statements: &[&str]) -> bool {
             Some(Control::Begin | Control::Rollback) if sql::is_foreign(statement) => return false,
             Some(Control::Begin) => is_open = true,
             Some(Control::Commit | Control::Rollback) => is_open = false,
-            Some(Control::Savepoint(_) | Control::Release(_) | Control::RollbackTo(_)) => return false,
+            Some(_) => return false,
             None => {}
         }
     }
@@ -449,22 +509,24 @@ fn step(session: &mut Session, statement: &str, has_semicolons: bool) -> Result<
     let control = sql::control(statement);
     match std::mem::take(&mut session.transaction.state) {
         State::None => match control {
-            Some(Control::Begin | Control::Savepoint(_)) => {
+            Some(Control::Begin | Control::InvalidBegin | Control::Savepoint(_)) => {
                 let mut open = OpenTransaction {
-                    is_savepoint: control != Some(Control::Begin),
+                    is_savepoint: matches!(control, Some(Control::Savepoint(_))),
+                    is_read_only: control == Some(Control::Begin) && sql::transaction_mode(statement) == "read",
                     has_semicolons,
                     ..OpenTransaction::default()
                 };
-                if open.is_savepoint {
-                    open.add(statement, control)?;
-                }
+                let outcome = match control {
+                    Some(Control::Begin) => Ok(()),
+                    _ => open.add(statement, control),
+                };
                 session.transaction.state = State::Collecting(open);
-                Ok(())
+                outcome
             }
             _ => run_at_once(session, statement, &[statement]),
         },
-        State::Open(open) => {
-            session.transaction.state = State::Open(open);
+        state @ (State::Open(_) | State::Lost) => {
+            session.transaction.state = state;
             run_typed(session, statement)
         }
         State::Collecting(open) if open.is_committed_by(control) => commit(session, &open),

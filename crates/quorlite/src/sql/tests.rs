@@ -99,6 +99,10 @@ fn statements_that_control_transactions_are_known() {
         ("ROLLBACK", Some(Control::Rollback)),
         ("START TRANSACTION", Some(Control::Begin)),
         ("ABORT", Some(Control::Rollback)),
+        ("BEGIN TRANSACTION move", Some(Control::Begin)),
+        ("BEGIN ISOLATION LEVEL READ UNCOMMITTED", Some(Control::Begin)),
+        ("ROLLBACK TRANSACTION move", Some(Control::Rollback)),
+        ("ROLLBACK TRANSACTION move TO a", Some(Control::RollbackTo("a"))),
         ("ROLLBACK TO SAVEPOINT a", Some(Control::RollbackTo("a"))),
         ("SAVEPOINT \"a\"", Some(Control::Savepoint("a"))),
         ("RELEASE a", Some(Control::Release("a"))),
@@ -140,5 +144,22 @@ fn the_mode_of_a_transaction_follows_its_begin() {
         ("START TRANSACTION READ ONLY", "read"),
     ] {
         assert_eq!(transaction_mode(statement), mode, "{statement}");
+    }
+}
+
+#[test]
+fn a_lost_semicolon_hides_no_statement() {
+    for statement in [
+        "COMMIT\nINSERT INTO t VALUES(2)",
+        "COMMIT AND CHAIN",
+        "ROLLBACK DELETE FROM t",
+        "ROLLBACK TO a DELETE FROM t",
+        "ROLLBACK TRANSACTION VACUUM",
+        "RELEASE",
+    ] {
+        assert_eq!(control(statement), None, "{statement}");
+    }
+    for statement in ["BEGIN INSERT INTO t VALUES(1)", "BEGIN IMEDIATE", "SAVEPOINT a b"] {
+        assert_eq!(control(statement), Some(Control::InvalidBegin), "{statement}");
     }
 }

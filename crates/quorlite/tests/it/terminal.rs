@@ -20,7 +20,7 @@ const TAB: &str = "\t";
 /// A terminal of 24 lines with a shell in it.
 struct Terminal {
     child: Child,
-    /// What the keys are written to, and the screen is read from.
+    /// The terminal: takes the keys, and shows the screen.
     keys: File,
     output: Receiver<Vec<u8>>,
     screen: vt100::Parser,
@@ -353,6 +353,38 @@ fn another_node_takes_over_and_what_was_done_is_said() {
     terminal.run(".remove nobody", "no node has the id");
     terminal.run(".mode csv", "");
     terminal.run("SELECT NULL AS a, 2 AS b;", "\n,2");
+    terminal.end();
+}
+
+#[test]
+fn nothing_runs_behind_a_transaction_that_has_ended_by_itself() {
+    let node = node_with_pets();
+    let mut terminal = Terminal::open(&node, 100, &[]);
+    terminal.run("BEGIN;", "*>");
+    terminal.run("SELECT count(*) AS pets FROM pet;", "2 │");
+    node.execute("INSERT INTO pet(nick) VALUES('tom')");
+    terminal.run("DELETE FROM pet WHERE id = 1;", "database is locked");
+    terminal.run("DELETE FROM pet WHERE id = 2;", "enter ROLLBACK");
+    terminal.run("COMMIT;", "nothing was committed");
+    terminal.run("SELECT count(*) AS pets FROM pet;", "3 │");
+    terminal.end();
+}
+
+#[test]
+fn nothing_runs_behind_a_begin_that_has_failed() {
+    let node = Node::start_with(&["-txn-max-open", "1"]);
+    node.execute("CREATE TABLE pet(nick); INSERT INTO pet VALUES('momo'), ('rex')");
+    let mut terminal = Terminal::open(&node, 100, &[]);
+    terminal.run("BEGIN IMEDIATE;", "syntax error");
+    terminal.run("DELETE FROM pet;", "enter ROLLBACK");
+    terminal.run("COMMIT;", "nothing was committed");
+    let mut other = Terminal::open(&node, 100, &[]);
+    other.run("BEGIN;", "*>");
+    terminal.run("BEGIN;", "too many transactions");
+    terminal.run("DELETE FROM pet;", "enter ROLLBACK");
+    other.end();
+    terminal.run("BEGIN;", "*>");
+    terminal.run("SELECT count(*) AS pets FROM pet;", "2 │");
     terminal.end();
 }
 

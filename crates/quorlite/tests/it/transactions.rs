@@ -52,6 +52,16 @@ fn rollback_and_a_missing_commit_change_nothing() {
 }
 
 #[test]
+fn nothing_runs_behind_a_mistyped_begin() {
+    let node = node_with_accounts();
+    for begin in ["BEGIN IMEDIATE;", "START TRANSACTON", "SAVEPOINT;"] {
+        let (code, said) = piped(&node, &format!("{begin}\n{MOVE}COMMIT;\n"));
+        assert_eq!((code, balances(&node).as_str()), (1, "100,0"), "{begin}: {said}");
+        assert!(said.contains("was run: syntax error"), "{begin}: {said}");
+    }
+}
+
+#[test]
 fn commit_runs_all_or_nothing() {
     let node = node_with_accounts();
     for (begin, commit) in [("BEGIN;", "COMMIT;"), ("BEGIN CONCURRENT", "END")] {
