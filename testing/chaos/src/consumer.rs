@@ -42,7 +42,7 @@ const CATCH_UP_MAX: Duration = Duration::from_secs(30);
 /// Rows as text, by table, each with its number.
 type Rows = BTreeMap<(&'static str, String), u64>;
 
-/// What the consumer holds.
+/// The state of the consumer.
 #[derive(Clone)]
 struct Copy {
     /// The last entry whose changes are in it.
@@ -55,7 +55,7 @@ pub struct Consumer {
     round: Arc<Round>,
     chance: Chance,
     copy: Option<Copy>,
-    /// What a death leaves.
+    /// The state that survives the end of the process.
     saved: Option<Copy>,
 }
 
@@ -174,7 +174,7 @@ impl Copy {
     ///
     /// # Errors
     ///
-    /// What is wrong with the stream.
+    /// The fault in the stream.
     fn take(&mut self, line: &[u8], entry: &mut Vec<Value>) -> Result<bool, String> {
         let text = String::from_utf8_lossy(line);
         let mut message: Value = serde_json::from_slice(line).map_err(|error| format!("{error} in {text}"))?;

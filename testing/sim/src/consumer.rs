@@ -43,7 +43,7 @@ const SWITCH_MAX: Duration = Duration::from_secs(2);
 /// Rows as text, by table, each with its number.
 type Rows = BTreeMap<(String, String), u64>;
 
-/// What the consumer holds.
+/// The state of the consumer.
 #[derive(Clone)]
 struct Copy {
     /// The last entry whose changes are in it.
@@ -58,11 +58,11 @@ pub struct Consumer {
     /// The cluster that it follows: one that was recovered may have lost what others never knew.
     cluster: u64,
     copy: Option<Copy>,
-    /// What a death leaves.
+    /// The state that survives the end of the process.
     saved: Option<Copy>,
 }
 
-/// Why a copy cannot follow a node.
+/// The reason why a copy cannot follow a node.
 enum Stop {
     /// The consumer has to begin anew.
     Anew,

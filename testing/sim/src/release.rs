@@ -100,7 +100,7 @@ impl Installed {
 ///
 /// # Errors
 ///
-/// What either end says of the other's hello.
+/// The verdict of either end on the other's hello.
 pub fn greet(releases: [Release; 2], channel: Channel) -> io::Result<()> {
     for release in releases {
         let newest = match release {

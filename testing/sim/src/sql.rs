@@ -20,7 +20,7 @@ const READER_WAIT: Duration = Duration::from_secs(1);
 ///
 /// # Errors
 ///
-/// What the node said.
+/// The answer of the node.
 pub fn register(node: &Node, register: u64) -> Result<i64, String> {
     let results = read(node, &workload::action(register, Action::Read(0)))?;
     let row = results.first().and_then(|rows| rows.first());
@@ -35,7 +35,7 @@ pub type View = (Vec<u64>, BTreeMap<u64, i64>, i64);
 ///
 /// # Errors
 ///
-/// What the node said.
+/// The answer of the node.
 pub fn view(node: &Node, client: u64) -> Result<View, String> {
     let results = read(
         node,
@@ -68,7 +68,7 @@ pub type Answer = Vec<Vec<Value>>;
 ///
 /// # Errors
 ///
-/// What the node said.
+/// The answer of the node.
 pub fn holding(node: &Node, name: &str, hash: u64) -> Result<Holding, String> {
     let results = read(node, &HOLDING.map(Statement::new))?;
     held(name, hash, results)
@@ -126,7 +126,7 @@ pub fn items(value: Option<&Value>) -> Vec<i64> {
 ///
 /// # Errors
 ///
-/// What the node said.
+/// The answer of the node.
 pub fn lists(node: &Node, steps: &[Step]) -> Result<Vec<Step>, String> {
     let results = read(node, &workload::steps(steps))?;
     let seen = results
@@ -157,7 +157,7 @@ fn unsigned(row: &[Value], column: usize) -> u64 {
 ///
 /// # Errors
 ///
-/// What the node said.
+/// The answer of the node.
 pub fn read(node: &Node, statements: &[Statement]) -> Result<Vec<Answer>, String> {
     let readers = node.readers();
     let mut rows = Rows::default();

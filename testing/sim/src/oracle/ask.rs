@@ -14,7 +14,7 @@ const READER_WAIT: Duration = Duration::from_secs(1);
 ///
 /// # Errors
 ///
-/// What the node said.
+/// The answer of the node.
 pub fn rows(node: &Node, sql: &str) -> Result<Vec<Row>, String> {
     let readers = node.readers();
     let mut lease = readers.check_out(READER_WAIT).map_err(|error| error.to_string())?;

@@ -93,7 +93,7 @@ impl Client {
         }
     }
 
-    /// Whatever is answered: the log says whether it came to pass.
+    /// The answer does not matter: the log says whether it took effect.
     async fn relax(&self) {
         let change = SettingsChange {
             foreign_keys: Some(false),
@@ -219,7 +219,7 @@ impl Client {
 ///
 /// # Errors
 ///
-/// What the node said.
+/// The answer of the node.
 pub fn sight(running: &Running) -> Result<Option<Sight>, String> {
     // Nothing is applied between the queries: apply runs on this thread, and none of them waits.
     let mut ask = |query: &str| ask::rows(&running.node, query);

@@ -23,7 +23,7 @@ impl Contents {
     ///
     /// # Errors
     ///
-    /// What a query answered.
+    /// The answer of a query.
     pub fn of(ask: Ask<'_>) -> Result<Contents, String> {
         let mut contents = Contents::default();
         for sql in SETTINGS.iter().chain([&SCHEMA]) {
