@@ -126,11 +126,11 @@ impl Sender {
         }
     }
 
-    /// Collects changes until a document is full or due; `None` once this node no longer leads, or stops.
+    /// Collects changes until a document is full or due; `None` once this node no longer leads, captures no changes, or stops.
     async fn next_document(&mut self, reader: &mut ChangeReader, stop: &mut watch::Receiver<()>) -> Option<Document> {
         let mut document = self.begin_document(reader.position());
         loop {
-            if !self.node.leads() || stop.has_changed().is_err() {
+            if !self.node.leads() || !self.node.captures_changes() || stop.has_changed().is_err() {
                 return None;
             }
             // Nothing may follow for long on what was delivered last.

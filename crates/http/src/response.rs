@@ -14,7 +14,7 @@ use command::request::Failure;
 use hyper::StatusCode;
 use hyper::body::{Body, Frame, SizeHint};
 use hyper::header::{HeaderMap, HeaderValue};
-use service::{Broken, Error, FailureKind, NOT_APPENDED, OUTCOME_UNKNOWN};
+use service::{Broken, Error, FailureKind, HeldMemory, NOT_APPENDED, OUTCOME_UNKNOWN};
 
 use crate::json::results::{Form, Results, Style, Tail};
 use crate::json::writer::{Pretty, Writer};
@@ -145,8 +145,30 @@ impl From<Bytes> for Payload {
 
 impl From<Vec<u8>> for Payload {
     fn from(bytes: Vec<u8>) -> Self {
-        Bytes::from(bytes).into()
+        held(bytes).into()
     }
+}
+
+/// Bytes of an answer, which count among the memory for reads until the client has taken them.
+struct HeldBytes {
+    bytes: Vec<u8>,
+    _memory: HeldMemory,
+}
+
+impl AsRef<[u8]> for HeldBytes {
+    fn as_ref(&self) -> &[u8] {
+        &self.bytes
+    }
+}
+
+/// Converts `bytes`, and counts them among the memory for reads for as long as they exist.
+pub fn held(bytes: Vec<u8>) -> Bytes {
+    if bytes.len() < HeldMemory::STEP_BYTES {
+        return bytes.into();
+    }
+    let mut memory = HeldMemory::default();
+    memory.set(bytes.len());
+    Bytes::from_owner(HeldBytes { bytes, _memory: memory })
 }
 
 impl Body for Payload {
@@ -200,9 +222,10 @@ pub fn sql(request: &ApiRequest, error: &Error) -> ApiResponse {
             return request_failed(style, message, Some(NOT_APPENDED));
         }
         // A client that looks at nothing but the status must not take its COMMIT for done.
-        FailureKind::TransactionConflict | FailureKind::TransactionAborted => {
+        FailureKind::TransactionConflict | FailureKind::TransactionAborted | FailureKind::TransactionCommitted => {
             let code = match error.kind() {
                 FailureKind::TransactionConflict => "transaction_conflict",
+                FailureKind::TransactionCommitted => "transaction_committed",
                 _ => "transaction_aborted",
             };
             return ApiResponse {

@@ -71,6 +71,8 @@ pub enum FailureKind {
     TransactionConflict = 17,
     /// A transaction is over without a COMMIT. Nothing of it took effect.
     TransactionAborted = 18,
+    /// A statement or a ROLLBACK came after the COMMIT of its transaction, which has taken effect.
+    TransactionCommitted = 19,
 }
 
 impl Error {
@@ -104,7 +106,8 @@ impl Error {
             | FailureKind::Failed
             | FailureKind::Unauthorized
             | FailureKind::TransactionConflict
-            | FailureKind::TransactionAborted => WriteOutcome::Refused,
+            | FailureKind::TransactionAborted
+            | FailureKind::TransactionCommitted => WriteOutcome::Refused,
         }
     }
 

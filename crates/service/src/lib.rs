@@ -56,6 +56,7 @@ pub use crate::transfer::{Boot, Load};
 pub use auth::{Access, Credentials, Denied, Identity, Permission, Permissions, network};
 pub use command::request::ReadLevel;
 pub use sqlite::StatementDescription;
+pub use sqlite::limits::HeldMemory;
 pub use sqlite::transfer::load::is_database;
 pub use store::error::WriteOutcome;
 

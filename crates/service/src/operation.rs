@@ -332,8 +332,9 @@ impl Operation {
             Self::Gather(_) | Self::Load(_) | Self::Skip(_) | Self::Change(_) => Permission::Load,
             Self::Verify(_) => Permission::Snapshot,
             Self::Begin(begin) => begin.permission(),
-            // Whoever has the token was permitted to begin the transaction.
-            Self::Transact(_) | Self::End(_) | Self::Commit(_) | Self::Abort(_) => Permission::Query,
+            Self::Transact(statements) => statements.token.permission(),
+            Self::End(end) => end.token.permission(),
+            Self::Commit(_) | Self::Abort(_) => Permission::Request,
         }
     }
 

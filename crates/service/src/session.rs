@@ -57,7 +57,7 @@ pub struct TransactionToken {
     /// The first half of a random number.
     #[prost(fixed64, tag = "2")]
     high: u64,
-    /// The second half.
+    /// The second half; odd for a transaction that only reads.
     #[prost(fixed64, tag = "3")]
     low: u64,
     /// A log index from before the COMMIT: the key of the COMMIT must be known since then.
@@ -68,6 +68,14 @@ pub struct TransactionToken {
 impl TransactionToken {
     fn number(&self) -> u128 {
         u128::from(self.high) << 64 | u128::from(self.low)
+    }
+
+    /// Returns the permission that each request of the transaction needs: the same as its BEGIN.
+    pub(crate) fn permission(&self) -> Permission {
+        match is_read_only(self.number()) {
+            true => Permission::Query,
+            false => Permission::Request,
+        }
     }
 
     /// Returns the key of the COMMIT. No client can send it: a key in a header has no blanks.
@@ -81,6 +89,11 @@ impl TransactionToken {
             origin: Some(KeyOrigin::Client(key)),
         }
     }
+}
+
+/// Checks whether the transaction with this number only reads.
+fn is_read_only(number: u128) -> bool {
+    number % 2 == 1
 }
 
 impl fmt::Display for TransactionToken {
@@ -278,7 +291,10 @@ impl TransactionEnd {
     /// Returns the error of a request that came after this end.
     fn error(self) -> Error {
         match self {
-            Self::Committed { .. } => aborted("it was committed already"),
+            Self::Committed { .. } => Error::new(
+                FailureKind::TransactionCommitted,
+                "the transaction is over: it was committed already",
+            ),
             Self::RolledBack => aborted("it was rolled back"),
             Self::Failed(error) => error,
         }
@@ -343,6 +359,13 @@ impl Sessions {
         {
             table.ended.remove(&oldest);
         }
+    }
+
+    /// Checks whether `caller` may begin one more of `open_max` transactions. Half of them are reserved for those who may write.
+    fn has_room(&self, caller: &Caller, open_max: usize) -> bool {
+        let open = &self.table().open;
+        let reading = || open.keys().filter(|number| is_read_only(**number)).count();
+        open.len() < open_max && (caller.identity.may(Permission::Request) || reading() < open_max.div_ceil(2))
     }
 
     /// Adds a transaction. Returns whether the caller must see to it that idle ones end: nobody does yet.
@@ -415,7 +438,7 @@ impl Service {
     ///
     /// Nothing was begun then, or it ends by itself.
     pub async fn begin(&self, caller: &Caller, begin: BeginTransaction) -> Result<Served<TransactionReply>, Error> {
-        authorize(caller, begin.permission())?;
+        admit(caller, begin.permission())?;
         self.on_holder(caller, Operation::Begin(begin)).await
     }
 
@@ -432,7 +455,7 @@ impl Service {
         statements: Vec<Statement>,
         kind: Kind,
     ) -> Result<Served<TransactionReply>, Error> {
-        authorize(caller, Permission::Query)?;
+        admit(caller, token.permission())?;
         crate::sql::check(&statements)?;
         crate::sql::check_unconditional(
             &statements,
@@ -453,7 +476,7 @@ impl Service {
     /// [`FailureKind::TransactionConflict`] and [`FailureKind::TransactionAborted`]: nothing took effect.
     /// [`FailureKind::Unknown`]: ask again. [`FailureKind::Refused`]: a foreign key is violated, and the transaction is still open.
     pub async fn commit(&self, caller: &Caller, token: TransactionToken) -> Result<Served<TransactionReply>, Error> {
-        authorize(caller, Permission::Query)?;
+        admit(caller, token.permission())?;
         let end = EndTransaction { token, is_commit: true };
         // The other half of the time is for the log, if the node does not answer.
         let patient = Caller {
@@ -477,9 +500,9 @@ impl Service {
     ///
     /// # Errors
     ///
-    /// [`FailureKind::TransactionAborted`] if it was committed, [`FailureKind::Unknown`] if nobody can tell now.
+    /// [`FailureKind::TransactionCommitted`] if it was committed, [`FailureKind::Unknown`] if nobody can tell now.
     pub async fn rollback(&self, caller: &Caller, token: TransactionToken) -> Result<TransactionReply, Error> {
-        authorize(caller, Permission::Query)?;
+        admit(caller, token.permission())?;
         let end = EndTransaction {
             token,
             is_commit: false,
@@ -499,6 +522,10 @@ impl Service {
 
     /// Finds out what became of a COMMIT, and aborts the transaction unless it was committed.
     async fn decide(&self, caller: &Caller, token: TransactionToken) -> Result<TransactionReply, Error> {
+        if is_read_only(token.number()) {
+            // It has no entry, and those who may only read must not add any.
+            return Err(over(None));
+        }
         let caller = Caller {
             timeout: caller.timeout.min(DECISION_TIME_MAX),
             ..forwarding(caller)
@@ -524,6 +551,8 @@ impl Service {
         caller: &Caller,
         operation: &Operation,
     ) -> Result<Answer, RouteError> {
+        // This node may have another file of users than the one that the client has asked.
+        admit(caller, operation.permission())?;
         let reply = match operation {
             Operation::Begin(begin) => self.begin_here(backend, caller, *begin).await?,
             Operation::Transact(statements) => self.transact_here(backend, caller, statements).await?,
@@ -554,12 +583,8 @@ impl Service {
         caller: &Caller,
         begin: BeginTransaction,
     ) -> Result<TransactionReply, RouteError> {
-        if caller.identity.tables().is_some() {
-            let text = "a user who may only query some tables cannot begin a transaction";
-            return Err(Error::new(FailureKind::Unauthorized, text).into());
-        }
         let node = &backend.node;
-        if self.0.sessions.table().open.len() >= node.transactions_max() {
+        if !self.0.sessions.has_room(caller, node.transactions_max()) {
             return Err(Error::new(
                 FailureKind::Busy,
                 "too many transactions are open on this node; try again later",
@@ -574,7 +599,7 @@ impl Service {
         let token = TransactionToken {
             node: node.peer().id.0,
             high: node.draw_load(),
-            low: node.draw_load(),
+            low: node.draw_load() << 1 | u64::from(begin.mode() == TransactionMode::Read),
             since_index: node.applied(),
         };
         if self.0.sessions.begin(token.number(), transaction) {
@@ -732,6 +757,16 @@ impl Service {
             }
         })
     }
+}
+
+/// Checks that `caller` may use a transaction that needs `permission`.
+fn admit(caller: &Caller, permission: Permission) -> Result<(), Error> {
+    authorize(caller, permission)?;
+    if caller.identity.tables().is_some() {
+        let text = "a user who may only query some tables cannot use a transaction";
+        return Err(Error::new(FailureKind::Unauthorized, text));
+    }
+    Ok(())
 }
 
 /// Checks whether an error says that nothing of a transaction took effect.

@@ -425,7 +425,7 @@ pub fn share_memory(bytes: u64) -> i64 {
 /// ```text
 ///  read    more than its share of this node's memory for reads              ──► the read fails
 ///  write   the long values that a statement holds at once, by their length  ──► the statement fails, on every node (D13)
-///          more than this node's memory for a write, for whatever purpose   ──► apply waits, as for room on a disk (D4)
+///          more than this node's memory for a write, for whatever purpose   ──► apply waits, until the leader skips it (D4)
 /// ```
 ///
 /// Measured memory never decides the result of a write: caches and batches differ between nodes (D3). Allocations for values do
@@ -514,10 +514,62 @@ impl Account {
 /// Returns the message for a read that was refused memory since [`Accounting::read`], once.
 pub(crate) fn memory_refusal() -> Option<String> {
     let is_exceeded = ACCOUNT.with(|account| account.is_read.get() && account.is_refused.replace(false));
-    is_exceeded.then(|| {
-        let max = READS_MAX.load(Relaxed) >> 20;
-        format!("query stopped: it takes more memory than this node has left for reads, {max} MB in all: read less at a time")
-    })
+    is_exceeded.then(refusal_message)
+}
+
+fn refusal_message() -> String {
+    let max = READS_MAX.load(Relaxed) >> 20;
+    format!(
+        "query stopped: it takes more memory than this node has left for reads, {max} MB in all: read less at a time"
+    )
+}
+
+/// Counts `bytes` of rows that are collected outside of SQLite. Returns false if they belong to a read that may not have them.
+pub(crate) fn take_result_memory(bytes: u64) -> bool {
+    let is_read = ACCOUNT.with(|account| account.is_read.get());
+    !is_read || without_counting(|| take_memory(bytes as usize))
+}
+
+/// Memory that a client's results or statements take outside of SQLite. Counts among the memory for reads until it is dropped.
+#[derive(Debug, Default)]
+pub struct HeldMemory {
+    /// Bytes that are part of [`READS_TAKEN`].
+    counted: i64,
+}
+
+impl HeldMemory {
+    /// Bytes that are counted at a time. So many are always allowed: small requests go on while large ones take all memory.
+    pub const STEP_BYTES: usize = 128 * 1024;
+
+    /// Counts `bytes` in all from now on, even beyond the limit: for what is in memory already, and cannot be given up.
+    pub fn set(&mut self, bytes: usize) {
+        let counted = i64::try_from(bytes - bytes % Self::STEP_BYTES).unwrap_or(i64::MAX / 2);
+        if counted != self.counted {
+            READS_TAKEN.fetch_add(counted - self.counted, Relaxed);
+            self.counted = counted;
+        }
+    }
+
+    /// Counts `bytes` in all from now on.
+    ///
+    /// # Errors
+    ///
+    /// The message for the client, if these are more than before and more than is left. The count stays as it was.
+    pub fn try_set(&mut self, bytes: usize) -> Result<(), String> {
+        let before = self.counted;
+        self.set(bytes);
+        if self.counted > before && READS_TAKEN.load(Relaxed) > READS_MAX.load(Relaxed) {
+            self.set(before as usize);
+            return Err(refusal_message());
+        }
+        Ok(())
+    }
+}
+
+impl Drop for HeldMemory {
+    fn drop(&mut self) {
+        self.set(0);
+    }
 }
 
 /// The long values that the running statement of a write holds. There are few.

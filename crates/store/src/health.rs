@@ -136,6 +136,9 @@ pub(crate) struct HealthReport {
     pub delivered: u64,
     /// True if the node asks for row changes to be captured.
     pub wants_changes: bool,
+    /// The last term in which the node may have led before its process started; `u64::MAX` while clients wait there for writes.
+    /// The node may have acknowledged entries through this term that it lacks now, or may be about to.
+    pub led_term: u64,
 }
 
 impl ReplicaHealth {
@@ -179,6 +182,7 @@ impl ReplicaHealth {
             held: None,
             delivered: 0,
             wants_changes: false,
+            led_term: 0,
         }
     }
 

@@ -73,6 +73,8 @@ pub enum Majority {
 pub enum SkipCheck {
     /// Refuses the skip if a voter has applied the entry or does not answer.
     AskVoters,
+    /// Also refuses the skip if a former leader may have acknowledged the entry, or may still.
+    Unacknowledged,
     /// Skips the entry in any case. Its sender may have been told that it succeeded.
     Force,
 }

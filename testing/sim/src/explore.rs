@@ -43,6 +43,7 @@ const EXPECTED: &[&str] = &[
     "one-way cut",
     "orderly restart",
     "page rot",
+    "past moments",
     "past states",
     "pause",
     "power loss",

@@ -104,7 +104,7 @@ async fn a_transaction_is_seen_by_others_once_it_is_committed() {
     // The client asks again, since it had no answer.
     assert_eq!(client.commit(token).await, Ok(index));
     let late = client.transact(token, INSERT).await.unwrap_err();
-    assert_eq!(late.kind(), FailureKind::TransactionAborted);
+    assert_eq!(late.kind(), FailureKind::TransactionCommitted);
     assert_eq!(client.count().await, 1);
 }
 
@@ -170,4 +170,12 @@ async fn a_transaction_without_requests_is_aborted() {
     tokio::time::timeout(PATIENCE, over).await.unwrap();
     let error = client.transact(token, COUNT).await.unwrap_err();
     assert!(error.to_string().contains("no request for 1ms"), "{error}");
+}
+
+#[tokio::test]
+async fn a_comment_behind_a_query_hides_no_rows() {
+    let client = Client::start(options()).await;
+    let token = client.begin(TransactionMode::Write).await;
+    let result = client.transact(token, "SELECT 1; SELECT 7; -- seven").await.unwrap();
+    assert_eq!(integer(&result), 7);
 }

@@ -401,7 +401,6 @@ fn limits_end_a_transaction() {
     let mut database = Database::with(ForkLimits {
         open_max: 2,
         wal_bytes_max: 20 << 20,
-        ..ForkLimits::default()
     });
     database.write("CREATE TABLE t(a)");
     let (mut client, mut large) = (database.begin(), database.begin());

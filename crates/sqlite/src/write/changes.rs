@@ -28,6 +28,7 @@ use crate::error::Error;
 use crate::system_tables;
 use crate::write::engine::{Engine, StatementFlags};
 use crate::write::execute::{Answer, Entry, Failed};
+use crate::write::values::owned_cell;
 
 #[cfg(test)]
 mod tests;
@@ -37,6 +38,12 @@ const PART_BYTES: usize = 4 * 1024 * 1024;
 
 /// The columns that are stored, in their order.
 const COLUMNS: &str = "SELECT name FROM pragma_table_xinfo(?1) WHERE hidden<>2 ORDER BY cid";
+
+/// The last row of the schema.
+const LAST_OBJECT: &str = "SELECT coalesce(max(rowid), 0) FROM sqlite_schema";
+
+/// The table that was created after a row of the schema.
+const NEW_TABLE: &str = "SELECT name, sql FROM sqlite_schema WHERE rowid>?1";
 
 /// The changes of the running entry, which the writer shares with SQLite's hook.
 #[derive(Default)]
@@ -61,6 +68,8 @@ struct Captured {
     savepoints: Vec<(String, u64)>,
     /// Length of the changes before the running statement.
     statement_start: u64,
+    /// The last row of the schema before the running statement, if that is a `CREATE TABLE … AS`.
+    object_before_copy: Option<i64>,
     /// The reason why changes were lost.
     failure: Option<io::Error>,
 }
@@ -266,7 +275,37 @@ impl Captured {
     }
 }
 
+/// Checks whether `sql` begins with `CREATE TABLE … AS`.
+fn is_table_copy(sql: &str) -> bool {
+    let mut words = sql::words(sql);
+    words.accept("CREATE")
+        && words.accept("TABLE")
+        && words
+            .take_while(|word| !["(", ";"].contains(word))
+            .any(|word| word.eq_ignore_ascii_case("AS"))
+}
+
 impl Engine<'_> {
+    /// Prepares [`Self::record_statement`] for the user's statement with which `sql` begins, and which is about to run.
+    pub(crate) fn expect_statement(&self, flags: StatementFlags, sql: &str) -> Result<(), Error> {
+        let row_changes = &self.context.row_changes;
+        if !flags.has(StatementFlags::SCHEMA) || !row_changes.is_on() {
+            return Ok(());
+        }
+        let mut last = None;
+        if is_table_copy(sql) {
+            self.ours("read the schema", |cached_connection| {
+                system_tables::visit(cached_connection, LAST_OBJECT, &[], |row| {
+                    if let [CellRef::Integer(rowid)] = row {
+                        last = Some(*rowid);
+                    }
+                })
+            })?;
+        }
+        row_changes.captured.lock().object_before_copy = last;
+        Ok(())
+    }
+
     /// Completes the captured changes of the statement that has just ended: takes them back if it has failed and SQLite
     /// has undone them, and reads the columns of tables that changed for the first time.
     pub(crate) fn settle_changes(&self, has_failed: bool) -> Result<(), Error> {
@@ -295,14 +334,50 @@ impl Engine<'_> {
 
     /// Records a user's statement that has succeeded among the captured changes, if it changes the schema or undoes
     /// changes.
-    pub(crate) fn record_statement(&self, flags: StatementFlags, sql: &str) {
+    pub(crate) fn record_statement(&self, flags: StatementFlags, sql: &str) -> Result<(), Error> {
+        let row_changes = &self.context.row_changes;
         if flags.has(StatementFlags::SCHEMA.and(StatementFlags::APPLICATIONS)) {
             // Whoever reads the changes cannot read these tables.
         } else if flags.has(StatementFlags::SCHEMA) {
-            self.context.row_changes.add_schema(sql);
+            let object_before_copy = row_changes.captured.lock().object_before_copy.take();
+            match object_before_copy {
+                Some(last) => self.record_table_copy(last)?,
+                None => row_changes.add_schema(sql),
+            }
         } else if !flags.has(StatementFlags::COUNTS) {
-            self.context.row_changes.follow_savepoint(sql);
+            row_changes.follow_savepoint(sql);
         }
+        Ok(())
+    }
+
+    /// Records the table that `CREATE TABLE … AS` has added after the row `last` of the schema: its definition, then its rows. SQLite's
+    /// hook does not report them, and the query may give other rows elsewhere.
+    fn record_table_copy(&self, last: i64) -> Result<(), Error> {
+        let row_changes = &self.context.row_changes;
+        self.ours("read a new table", |cached_connection| {
+            let mut table = None;
+            system_tables::visit(cached_connection, NEW_TABLE, &[CellRef::Integer(last)], |row| {
+                if let [CellRef::Text(name), CellRef::Text(sql)] = row {
+                    row_changes.add_schema(&String::from_utf8_lossy(sql));
+                    table = Some(String::from_utf8_lossy(name).into_owned());
+                }
+            })?;
+            // `IF NOT EXISTS` may have done nothing.
+            let Some(table) = table else { return Ok(()) };
+            let rows = format!("SELECT * FROM main.\"{}\"", table.replace('"', "\"\""));
+            // Counted, since a column may have the name `rowid`.
+            let mut new_row_id = 0;
+            system_tables::visit(cached_connection, &rows, &[], |row| {
+                new_row_id += 1;
+                row_changes.add_row(table.as_bytes(), || Change {
+                    kind: ChangeKind::Insert.into(),
+                    new_row_id,
+                    after: row.iter().map(owned_cell).collect(),
+                    ..Change::default()
+                });
+            })
+        })?;
+        self.settle_changes(false)
     }
 }
 
@@ -316,7 +391,7 @@ impl Entry<'_> {
     ) -> Result<(), Error> {
         self.engine.settle_changes(answer.is_err())?;
         if answer.as_ref().is_ok_and(|answer| !answer.is_explain) {
-            self.engine.record_statement(flags, sql);
+            self.engine.record_statement(flags, sql)?;
         }
         Ok(())
     }

@@ -516,6 +516,7 @@ impl<'a> Entry<'a> {
                 .has(StatementFlags::INDIVISIBLE)
                 .then(|| self.engine.allow_long_values());
             let long = long.transpose()?;
+            self.engine.expect_statement(flags, rest)?;
             let answer = match statement {
                 None => Ok(Answer::nothing()),
                 Some(mut statement) if flags.has(StatementFlags::DROPS) => {

@@ -48,8 +48,7 @@ pub(super) const NESTED: &str = "cannot start a transaction within a transaction
 const NOTHING_TO_COMMIT: &str = "cannot commit - no transaction is active";
 const NOTHING_TO_ROLL_BACK: &str = "cannot rollback - no transaction is active";
 /// Message for a unit that ends before its transaction.
-pub(super) const UNFINISHED: &str =
-    "BEGIN without COMMIT: nothing of it has taken effect; send the whole transaction as one request";
+pub(super) const UNFINISHED: &str = "BEGIN without COMMIT: nothing of it has taken effect; send the whole transaction as one request, or use /db/transaction";
 
 const INSERT_SCHEMA_ROW: &str = "INSERT INTO sqlite_schema(type, name, tbl_name, rootpage, sql) \
                                  SELECT 'table', ?1, ?1, 0, ?2 \

@@ -19,8 +19,8 @@ use std::sync::atomic::Ordering::Relaxed;
 use std::time::Instant;
 
 use command::entry::Transaction;
-use command::fault;
 use command::request::{Changes, Kind, SessionCounters, Statement as Text, StatementResult, WriteReply, WriteRequest};
+use command::{fault, sql};
 use prost::Message;
 use rusqlite::Connection;
 use rusqlite::ffi::{SQLITE_BUSY, SQLITE_CONSTRAINT, SQLITE_CONSTRAINT_FOREIGNKEY, SQLITE_READONLY};
@@ -43,7 +43,6 @@ use crate::write::execute::{
     RetryState, SavepointPolicy, UNIT,
 };
 use crate::write::script::NESTED;
-use crate::write::script::is_blank;
 use crate::write::values::{Bindings, Got};
 use crate::write::writer::Writer;
 
@@ -258,14 +257,16 @@ impl<'a> Entry<'a> {
                     return self.judged(error.into());
                 }
             };
+            self.engine.expect_statement(flags, rest)?;
             let answer = match statement {
                 None => Ok(Answer::nothing()),
                 Some(statement) => self.guarded(statement, flags, &mut bindings, facts)?,
             };
             if answer.as_ref().is_ok_and(|answer| !answer.is_explain) {
-                self.engine.record_statement(flags, &rest[..rest.len() - tail.len()]);
+                self.engine.record_statement(flags, &rest[..rest.len() - tail.len()])?;
             }
-            let is_over = self.engine.is_rolled_back() || tail.trim_matches(is_blank).is_empty();
+            // A comment at the end must not take the place of the result.
+            let is_over = self.engine.is_rolled_back() || sql::words(tail).all(|word| [";", "\0"].contains(&word));
             match answer {
                 Err(failed) => return self.judged(failed),
                 Ok(answer) if is_over => return Ok(Ok(answer)),

@@ -13,11 +13,12 @@
 use std::sync::Arc;
 
 use bytes::Bytes;
-use command::request::{Cell, Parameter, Row, Rows, Value};
+use command::request::{Cell, OutcomeKind, Parameter, Row, Rows, StatementResult, Value};
 use command::rows::{CellRef, Columns};
 use rusqlite::ffi::SQLITE_TOOBIG;
 
 use crate::ffi::statement::{Execution, StatementError};
+use crate::limits;
 
 #[cfg(test)]
 mod tests;
@@ -204,11 +205,15 @@ impl CollectedRows {
     ///
     /// # Errors
     ///
-    /// `SQLITE_TOOBIG` when the reply has grown too large, which is the same on every replica.
+    /// `SQLITE_TOOBIG` when the reply has grown too large, which is the same on every replica; in a fork also when the memory for
+    /// reads is used up.
     pub(crate) fn append(&mut self, execution: &mut Execution<'_>, bytes_left: &mut u64) -> Result<(), StatementError> {
         let cells = execution.row()?;
         let cost: u64 = cells.iter().map(memory_bytes).sum();
-        let Some(left) = bytes_left.checked_sub(cost) else {
+        let Some(left) = bytes_left
+            .checked_sub(cost)
+            .filter(|_| limits::take_result_memory(cost))
+        else {
             return Err(StatementError {
                 code: SQLITE_TOOBIG,
                 message: TOO_LARGE.to_owned(),
@@ -243,6 +248,15 @@ impl CollectedRows {
     }
 }
 
+/// Returns the bytes that the rows of `result` take in memory.
+pub fn result_bytes(result: &StatementResult) -> usize {
+    let Some(OutcomeKind::Rows(rows)) = &result.kind else {
+        return 0;
+    };
+    let cells = rows.rows.iter().flat_map(|row| &row.cells);
+    cells.map(|cell| memory_bytes(&cell.into()) as usize).sum()
+}
+
 fn memory_bytes(cell: &CellRef<'_>) -> u64 {
     let bytes = match cell {
         CellRef::Null | CellRef::Integer(_) | CellRef::Real(_) => 0,
@@ -251,7 +265,7 @@ fn memory_bytes(cell: &CellRef<'_>) -> u64 {
     bytes + CELL_OVERHEAD_BYTES
 }
 
-fn owned_cell(cell: &CellRef<'_>) -> Cell {
+pub(super) fn owned_cell(cell: &CellRef<'_>) -> Cell {
     let value = match *cell {
         CellRef::Null => None,
         CellRef::Integer(value) => Some(Value::Integer(value)),

@@ -47,6 +47,8 @@ const EXTENSION: &str = "changes";
 
 /// Bytes from which the next batch begins another file.
 const SEGMENT_BYTES: u64 = 16 * 1024 * 1024;
+/// Number of files over which the changes are spread at least when they reach a limit: only whole files are removed.
+const SEGMENTS_MIN: u32 = 8;
 /// Bytes of a batch that are kept in memory before they are written.
 const STAGED_BYTES: usize = 1024 * 1024;
 /// Bytes that a reader takes from a file at a time.
@@ -63,6 +65,16 @@ pub struct ChangeLimits {
     pub age_max: Duration,
     /// Bytes on the disk; 0 = unlimited.
     pub bytes_max: u64,
+}
+
+impl ChangeLimits {
+    /// Returns the bytes from which the next batch begins another file.
+    fn segment_bytes(&self) -> u64 {
+        match self.bytes_max {
+            0 => SEGMENT_BYTES,
+            bytes_max => SEGMENT_BYTES.min(bytes_max / u64::from(SEGMENTS_MIN)),
+        }
+    }
 }
 
 /// The kept changes of a node; cheap to clone.
@@ -295,8 +307,20 @@ impl ChangeLog {
         true
     }
 
+    /// Returns the last file, if it has taken changes for so long that the next ones belong into another.
+    fn aged_segment(&self, now_us: i64) -> Option<Segment> {
+        let span_us = i64::try_from((self.0.limits.age_max / SEGMENTS_MIN).as_micros()).unwrap_or(i64::MAX);
+        let last = self.0.segments.lock().back().copied();
+        last.filter(|last| last.groups > 0 && last.since_us < now_us.saturating_sub(span_us))
+    }
+
+    /// Returns whether [`Applier::end_aged_changes`] has something to do.
+    pub(crate) fn has_aged(&self, now_us: i64) -> bool {
+        self.aged_segment(now_us).is_some()
+    }
+
     /// Removes files that exceed the limits.
-    fn trim(&self, now_us: i64) {
+    pub(crate) fn trim(&self, now_us: i64) {
         let ChangeLimits { age_max, bytes_max } = self.0.limits;
         let age_us = i64::try_from(age_max.as_micros()).unwrap_or(i64::MAX);
         let mut segments = self.0.segments.lock();
@@ -545,7 +569,8 @@ impl ChangeWriter {
     fn try_write(&mut self, (applied, clock_us): (u64, i64)) -> io::Result<()> {
         let last = self.log.0.segments.lock().back().copied();
         let is_begun = last.is_some_and(|last| self.written > last.bytes);
-        let follows = last.is_some_and(|last| last.through == applied && last.bytes < SEGMENT_BYTES);
+        let follows =
+            last.is_some_and(|last| last.through == applied && last.bytes < self.log.0.limits.segment_bytes());
         if self.file.is_none() || !(is_begun || follows) {
             self.begin_segment(last, applied, clock_us)?;
         }
@@ -795,6 +820,16 @@ impl Applier {
     pub(super) fn undo_changes(&mut self) {
         if let Some(changes) = &mut self.changes {
             changes.undo();
+        }
+    }
+
+    /// Begins another file if the last one is old, so that its changes can be removed even if nothing is written any more.
+    pub(crate) fn end_aged_changes(&mut self, now_us: i64) {
+        if let Some(changes) = &mut self.changes
+            && let Some(last) = changes.log.aged_segment(now_us)
+            && let Err(error) = changes.begin_segment(Some(last), last.through, now_us)
+        {
+            warn!(%error, "old row changes cannot be removed yet");
         }
     }
 

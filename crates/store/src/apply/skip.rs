@@ -1,4 +1,4 @@
-//! Skips the entries that an operator wants skipped.
+//! Skips the entries that an operator or the leader wants skipped.
 //!
 //! ```text
 //!  operator ─► hold N (leader) ─► Skip(N) committed at M ─► announce N, on every node
@@ -29,13 +29,13 @@ use crate::apply::{Applier, Entry};
 #[cfg(test)]
 mod tests;
 
-const DIFFERS: &str = "an operator had this entry passed over, but this node has run it before it heard of that: it now \
+const DIFFERS: &str = "this entry was skipped, but this node has run it before it learned of that: it now \
                        differs from its cluster, and must have the database of another node";
 
 /// Number of entries that the database names as skipped, or to be skipped.
 const SKIPS_MAX: usize = 64;
 
-/// Number of announcements that are kept: more than can be under way, since an operator requests each by hand.
+/// Number of announcements that are kept: more than can be under way, since each entry held up all others.
 const ANNOUNCED_MAX: usize = 64;
 
 /// The entries to skip, and the one that is being applied; shared by the apply thread, the log and those who ask.

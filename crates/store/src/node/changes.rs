@@ -83,3 +83,16 @@ pub(crate) async fn follow(inner: &Arc<Inner>, reports: &BTreeMap<NodeId, Health
         warn!(%error, "row changes are not captured yet");
     }
 }
+
+/// Removes the kept changes that are too old.
+pub(crate) async fn expire(inner: Arc<Inner>) {
+    let now_us = inner.environment.clock.now_us();
+    if inner.changes.has_aged(now_us) {
+        // Fails only if the node has stopped.
+        let _ = inner
+            .executor
+            .run(move |applier| applier.end_aged_changes(now_us))
+            .await;
+    }
+    inner.changes.trim(now_us);
+}

@@ -20,9 +20,8 @@ use tracing::{debug, info, warn};
 use crate::apply::{Applier, LastUpkeep};
 use crate::config::Config;
 use crate::error::{Error, chain};
-use crate::member::SkipCheck;
 use crate::node::comparison::Schedule;
-use crate::node::{Inner, Node};
+use crate::node::{Inner, Node, changes, skip};
 use crate::raft::proposal::LogId;
 use crate::raft::{Metrics, RaftNode, membership};
 
@@ -54,9 +53,6 @@ const STREAM_PATIENCE: u64 = 32;
 /// most.
 const SNAPSHOT_TIMEOUT: Duration = Duration::from_secs(30);
 
-/// Maximum time until an entry is skipped, and pause before it is tried again.
-const SKIP_TIMEOUT: Duration = Duration::from_secs(10);
-
 /// Time after which a snapshot is requested again, since consensus may have dropped the last request.
 const SNAPSHOT_RETRY_INTERVAL: Duration = Duration::from_millis(500);
 
@@ -73,7 +69,7 @@ pub(crate) async fn run(inner: Weak<Inner>) {
     };
     let mut known = Known::default();
     let (mut snapshot_checked, mut forks_trimmed) = (Instant::now(), Instant::now());
-    let (mut snapshots, mut membership_changes, mut skips) = (Slot::default(), Slot::default(), Slot::default());
+    let [mut snapshots, mut membership_changes, mut skips, mut expiries] = <[Slot; 4]>::default();
     loop {
         // Ends at once if entries were applied since the last round.
         if known.is_changing || tokio::time::timeout(IDLE_INTERVAL_MAX, applied.changed()).await.is_ok() {
@@ -93,6 +89,7 @@ pub(crate) async fn run(inner: Weak<Inner>) {
         let may_snapshot = snapshot_checked.elapsed() >= SNAPSHOT_INTERVAL;
         if may_snapshot {
             snapshot_checked = Instant::now();
+            expiries.run(|| changes::expire(inner.clone()));
         }
         if forks_trimmed.elapsed() >= FORKS_TRIM_INTERVAL {
             forks_trimmed = Instant::now();
@@ -100,34 +97,13 @@ pub(crate) async fn run(inner: Weak<Inner>) {
         }
         snapshots.run(|| checkpoint_and_snapshot(inner.clone(), may_snapshot));
         if let Some(index) = inner.skips.overdue().filter(|_| inner.raft_node.leads()) {
-            skips.run(|| skip_overdue(inner.clone(), index));
+            skips.run(|| skip::skip_overdue(inner.clone(), index));
         }
         if inner.raft_node.has_unfinished(&inner.peer) {
             membership_changes.run(|| finish_membership_changes(inner.clone()));
         } else if let Some(name) = overdue(&inner, &known) {
             membership_changes.run(|| async move { inner.raft_node.reap(&name).await });
         }
-    }
-}
-
-/// Skips the entry at `index`, which holds up all others for too long.
-///
-/// The budget of steps bounds no time: a step may work on a value of 64 MiB, or on a virtual table. So the leader decides by the
-/// clock, and the log carries its decision to all nodes (D13). A voter that has applied the entry keeps it: then this node will come
-/// to its end, too.
-async fn skip_overdue(inner: Arc<Inner>, index: u64) {
-    warn!(
-        index,
-        "a write takes too long, or more memory than there is: it is skipped"
-    );
-    let node = Node { inner };
-    if let Err(error) = node.skip(index, SkipCheck::AskVoters, SKIP_TIMEOUT).await {
-        warn!(
-            index,
-            error = chain(&error),
-            "the entry was not skipped, and holds up all writes"
-        );
-        tokio::time::sleep(SKIP_TIMEOUT).await;
     }
 }
 

@@ -1,7 +1,7 @@
 //! Provides [`Node`], the handle through which the rest of the server uses the store.
 //!
-//! This file has its writes, reads, members, state and shutdown. The methods that open a node, load, back up or archive
-//! stand in the files of these names.
+//! This file has its writes, reads, members, state and shutdown. The methods that open a node, load, back up, archive or
+//! skip stand in the files of these names.
 
 pub mod archive;
 pub mod backup;
@@ -11,6 +11,7 @@ pub mod extensions;
 pub mod load;
 mod maintenance;
 mod open;
+mod skip;
 pub mod status;
 pub mod transaction;
 mod write_turns;
@@ -20,7 +21,7 @@ use std::sync::Arc;
 use std::sync::atomic::{AtomicBool, Ordering};
 use std::time::Duration;
 
-use command::entry::{Action, Command, Settings, SettingsChange, Skip, Verify};
+use command::entry::{Action, Command, Settings, SettingsChange, Verify};
 use command::fault;
 use command::request::{Key, KeyOrigin, Kind, ReadLevel, Statement, WriteReply, WriteRequest, steps_in};
 use net::{BoxFuture, Channel, Duplex};
@@ -37,7 +38,7 @@ use crate::config::{Config, Flags};
 use crate::database::{Databases, behind, blocking};
 use crate::environment::Environment;
 use crate::error::Error;
-use crate::member::{Joined, Majority, Member, Peer, SkipCheck};
+use crate::member::{Joined, Majority, Member, Peer};
 use crate::metrics;
 use crate::node::load::LoadChecks;
 use crate::node::maintenance::DiskSpace;
@@ -276,6 +277,7 @@ impl Node {
                 .map_err(|_| Error::Enqueue)??;
         }
         let enqueue = timeout.min(self.inner.config.apply_timeout);
+        let _waiting = Arc::clone(&self.inner.raft_node.progress.proposers);
         loop {
             // Pinned here, since each future around it would copy it when it is moved.
             let proposed = pin!(self.inner.raft_node.propose(proposal.clone(), permit, enqueue));
@@ -325,68 +327,6 @@ impl Node {
             }
         }
         // The state machine has compared them with this node's flags when it applied them.
-        Ok(())
-    }
-
-    /// Skips the committed entry at `index`, even while it is being applied (leader only): it has no effect, and its
-    /// sender is told so. On return this node has skipped it.
-    ///
-    /// A node that has run the entry before it receives the skip goes into quarantine, and is re-seeded.
-    ///
-    /// # Errors
-    ///
-    /// [`Error::Unskippable`] when the entry neither waits nor runs here; [`Error::Doubtful`] when `check` finds that
-    /// it may have taken effect; otherwise see [`Self::write`].
-    pub fn skip(&self, index: u64, check: SkipCheck, timeout: Duration) -> BoxFuture<'_, Result<WriteReply, Error>> {
-        Box::pin(async move {
-            let raft_node = &self.inner.raft_node;
-            raft_node.ensure_elected()?;
-            let committed =
-                raft_node.with_metrics(|metrics| metrics.cluster_committed.as_ref().map_or(0, |id| id.index));
-            if index > committed {
-                return Err(Error::Unskippable {
-                    index,
-                    what: "is not committed",
-                });
-            }
-            let applied = Error::Unskippable {
-                index,
-                what: "has been applied already",
-            };
-            let held = self.inner.skips.hold(index).ok_or(applied)?;
-            if check == SkipCheck::AskVoters {
-                let voters = control::applied_by(raft_node, raft_node.other_voters(), index).await;
-                if !voters.is_empty() {
-                    return Err(Error::Doubtful { index, voters });
-                }
-            }
-            // Does not call `fix_settings`, which would wait behind the entry. An entry waits, so settings are fixed.
-            let proposal = Proposal::new(Command::new(Some(Action::Skip(Skip { index }))));
-            let permit = self.inner.budget.take_reserved()?;
-            let enqueue = timeout.min(self.inner.config.apply_timeout);
-            let raft_node = raft_node.clone();
-            let proposed = held.until(async move { raft_node.propose(proposal, permit, enqueue).await });
-            match tokio::time::timeout(timeout, proposed).await {
-                Ok(Some(answer)) => answer.map(|answer| answer.0),
-                Ok(None) => Err(Error::Stopped("the node is closing".to_owned())),
-                Err(_) => Err(Error::Unconfirmed),
-            }
-        })
-    }
-
-    /// Tries once more to apply the entry at `index`, which this node holds. Returns before it is applied: the entry
-    /// may end the process again, and the next process then holds it.
-    ///
-    /// # Errors
-    ///
-    /// [`Error::NotHeld`]
-    pub fn retry(&self, index: u64) -> Result<(), Error> {
-        let wait = &self.inner.raft_node.progress.apply_wait;
-        if wait.held() != Some(index) {
-            return Err(Error::NotHeld { index });
-        }
-        self.inner.environment.guard.retry(index);
-        wait.retry();
         Ok(())
     }
 }

@@ -131,6 +131,11 @@ impl Node {
     }
 }
 
+fn no_vote(source: io::Error) -> Error {
+    let what = "read the vote".to_owned();
+    Error::Io { what, source }
+}
+
 /// The flush thread; none in the simulator.
 pub(crate) type Flushing = Option<JoinHandle<()>>;
 
@@ -383,10 +388,9 @@ async fn start(parts: Parts<'_>) -> Result<Arc<RaftNode>, Error> {
         runner: environment.runner,
         progress: progress.clone(),
     };
-    let log_check = LogConsistencyCheck::new(log.clone()).map_err(|source| Error::Io {
-        what: "read the vote".to_owned(),
-        source,
-    })?;
+    let log_check = LogConsistencyCheck::new(log.clone()).map_err(no_vote)?;
+    let led_term = log_storage::led_term(&log.state(), id).map_err(no_vote)?;
+    progress.led_term.store(led_term, Ordering::Relaxed);
     let applied = *progress.applied.borrow();
     let storage = LogStorage::new(
         log.clone(),

@@ -23,7 +23,8 @@ use command::request::{
 };
 use net::BoxFuture;
 use prost::Message;
-use sqlite::{CONFLICT_CODE, Fork, ForkHandle, ForkOptions, RunLimits};
+use sqlite::limits::HeldMemory;
+use sqlite::{CONFLICT_CODE, Fork, ForkHandle, ForkOptions, RunLimits, result_bytes};
 use tokio::time::Instant;
 
 use crate::apply::thread::shape_of;
@@ -36,6 +37,9 @@ use crate::raft::proposal::{COMMAND_BYTES_MAX, Proposal};
 
 /// Stands for the opening of a fork among the shapes of statements.
 const OPENING: Option<u64> = Some(1);
+
+/// Bytes that a statement takes in memory beyond its encoding.
+const STATEMENT_BYTES: usize = 200;
 
 const CUT_OFF: &str = "a request of it was cut off";
 const ENDED: &str = "it has ended already";
@@ -101,6 +105,7 @@ struct Work {
     entry: entry::Transaction,
     /// Encoded size of the statements.
     bytes: usize,
+    memory: HeldMemory,
     has_written: bool,
     /// Whether a statement has rolled back the transaction.
     has_rolled_back: bool,
@@ -349,6 +354,7 @@ impl Transaction {
             fork,
             entry,
             bytes: 0,
+            memory: HeldMemory::default(),
             has_written: false,
             has_rolled_back: false,
         }))
@@ -489,7 +495,13 @@ impl Work {
             seed: environment.random.next(),
             ..TransactionStatement::default()
         });
-        stamped.map(|statement| self.run(statement, steps_max)).collect()
+        let (mut memory, mut bytes) = (HeldMemory::default(), 0);
+        let results = stamped.map(|statement| {
+            let result = self.run(statement, steps_max)?;
+            bytes += result_bytes(&result);
+            memory.try_set(bytes).map(|()| result)
+        });
+        results.collect()
     }
 
     /// Runs the statements of an older fork again. Returns the results after the first `shown`, or `None` if one of those differs
@@ -529,6 +541,8 @@ impl Work {
         if self.bytes > COMMAND_BYTES_MAX {
             return Err(TOO_LARGE.to_owned());
         }
+        self.memory
+            .try_set(self.bytes + self.entry.statements.len() * STATEMENT_BYTES)?;
         self.entry.is_once |= shown.is_once;
         self.entry.statements.push(statement);
         self.has_written |= shown.has_written;

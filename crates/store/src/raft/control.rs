@@ -265,6 +265,10 @@ async fn answer(raft_node: &RaftNode, ask: ControlAskKind) -> io::Result<Control
                 held: progress.apply_wait.held(),
                 delivered: progress.shown.delivered.load(Ordering::Relaxed),
                 wants_changes: progress.shown.wants_changes.load(Ordering::Relaxed),
+                led_term: match Arc::strong_count(&progress.proposers) {
+                    1 => progress.led_term.load(Ordering::Relaxed),
+                    _ => u64::MAX,
+                },
                 ..progress.health.report()
             };
             ControlAnswerKind::StateHashes(state_hashes_answer(report, clock_us))
@@ -382,18 +386,14 @@ pub(crate) async fn has_applied(raft_node: &RaftNode, peer: Peer, index: u64) ->
     false
 }
 
-/// Asks all of `voters` whether the entry at `index` may have taken effect there. Returns a text for each one that has applied
-/// it, and for each one that does not answer.
-pub(crate) async fn applied_by(raft_node: &RaftNode, voters: Vec<Peer>, index: u64) -> Vec<String> {
-    let asked = voters.into_iter().map(|peer| async move {
+/// Asks all of `peers` for their reports at the same time. Returns each name with the report; `None` if there is no answer.
+pub(crate) async fn ask_all(raft_node: &RaftNode, peers: Vec<Peer>) -> Vec<(String, Option<HealthReport>)> {
+    let asked = peers.into_iter().map(|peer| async move {
         let name = peer.name.clone();
-        match fetch_state_hashes(&mut Control::new(raft_node.dialler.clone(), peer)).await {
-            Ok(answer) if answer.applied >= index => Some(format!("{name} has applied it")),
-            Ok(_) => None,
-            Err(_) => Some(format!("{name} does not answer")),
-        }
+        let answer = fetch_state_hashes(&mut Control::new(raft_node.dialler.clone(), peer)).await;
+        (name, answer.ok().map(HealthReport::from))
     });
-    join_all(asked).await.into_iter().flatten().collect()
+    join_all(asked).await
 }
 
 impl From<StateHashesAnswer> for HealthReport {
@@ -424,6 +424,7 @@ impl From<StateHashesAnswer> for HealthReport {
             held: Some(answer.held).filter(|held| *held != 0),
             delivered: answer.delivered,
             wants_changes: answer.wants_changes,
+            led_term: answer.led_term,
         }
     }
 }
@@ -456,5 +457,6 @@ pub(crate) fn state_hashes_answer(report: HealthReport, clock_us: i64) -> StateH
         held: report.held.unwrap_or(0),
         delivered: report.delivered,
         wants_changes: report.wants_changes,
+        led_term: report.led_term,
     }
 }

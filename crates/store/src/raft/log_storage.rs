@@ -376,6 +376,19 @@ pub(crate) fn voted_term(state: &log::State) -> io::Result<u64> {
     Ok(vote.map_or(0, |vote| vote.leader_id.term))
 }
 
+/// Returns the last term in which the node `id` may have led, by the vote in the state of its log. A leader votes for itself.
+///
+/// # Errors
+///
+/// `InvalidData` when the vote does not decode.
+pub(crate) fn led_term(state: &log::State, id: NodeId) -> io::Result<u64> {
+    let vote = state.vote.as_ref().map(|bytes| codec::vote(bytes)).transpose()?;
+    Ok(vote.map_or(0, |vote| match vote.leader_id.voted_for == id.0 {
+        true => vote.leader_id.term,
+        false => vote.leader_id.term.saturating_sub(1),
+    }))
+}
+
 /// Returns the last membership in a directory, committed or not: the last one in the log, or else the last one applied.
 ///
 /// # Errors

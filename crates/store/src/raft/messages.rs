@@ -217,6 +217,9 @@ pub(crate) struct StateHashesAnswer {
     /// True if row changes are to be captured.
     #[prost(bool, tag = "12")]
     pub wants_changes: bool,
+    /// See [`HealthReport::led_term`].
+    #[prost(uint64, tag = "13")]
+    pub led_term: u64,
 }
 
 /// A hash of the database's state at one index, to be compared between nodes.

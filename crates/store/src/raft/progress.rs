@@ -46,6 +46,10 @@ pub(crate) struct NodeProgress {
     streams: Mutex<(usize, Option<Instant>)>,
     /// Index of the last entry that consensus has handed to apply. May be ahead of `applied` in quarantine.
     pub fed: AtomicU64,
+    /// The last term in which this node may have led before its process started.
+    pub led_term: AtomicU64,
+    /// Cloned by each proposal whose sender waits for the reply.
+    pub proposers: Arc<()>,
     /// The metrics of this node.
     pub metrics: Arc<Metrics>,
     /// Known differences between this node's database and those of others.
@@ -69,6 +73,8 @@ impl NodeProgress {
             keep_from: AtomicU64::new(0),
             streams: Mutex::new((0, None)),
             fed: AtomicU64::new(applied),
+            led_term: AtomicU64::new(0),
+            proposers: Arc::default(),
             metrics: Arc::default(),
             health: Arc::new(health),
             shown: Shown {

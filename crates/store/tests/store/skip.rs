@@ -1,12 +1,14 @@
 //! Tests skipping an entry: while it runs, before it runs, and where it has run already.
 
+use std::path::Path;
+use std::process::Command;
 use std::time::Duration;
 
 use command::request::{Kind, ReadLevel, Statement, WriteReply};
 use store::member::SkipCheck;
 use store::{Error, Node};
 
-use crate::support::{Cluster, PATIENCE, execute, open, query, succeed, until};
+use crate::support::{Cluster, PATIENCE, execute, open, query, reopen, succeed, until};
 
 pub const ENDLESS: &str =
     "INSERT INTO t WITH RECURSIVE c(x) AS (SELECT 1 UNION ALL SELECT x+1 FROM c) SELECT max(x) FROM c";
@@ -61,7 +63,13 @@ async fn an_entry_is_skipped_while_all_nodes_run_it() {
     let early = leader.skip(index + 1, SkipCheck::AskVoters, PATIENCE).await;
     assert!(matches!(early, Err(Error::Unskippable { .. })), "{early:?}");
 
+    let running_for = || leader.status().applying.map(|(_, time)| time);
+    let before = running_for();
     let doubtful = leader.skip(index, SkipCheck::AskVoters, PATIENCE).await;
+    assert!(
+        running_for() >= before,
+        "a skip that is refused must not make the entry begin anew"
+    );
     let told = doubtful.expect_err("one is down").to_string();
     assert!(told.contains(&format!("{} does not answer", down.name)), "{told}");
     let skipped = leader.skip(index, SkipCheck::Force, PATIENCE).await.expect("skipped");
@@ -171,7 +179,9 @@ async fn a_write_for_which_no_voter_has_the_memory_is_skipped_by_itself() {
     .await;
     let search = make_searchable(&cluster.leader().await).await;
     // Leadership may change hands meanwhile: then the client does not learn the outcome.
-    if let Ok(reply) = execute(&cluster.leader().await, &[search]).await {
+    let leader = cluster.leader().await;
+    let write = leader.stamp(vec![Statement::new(search)], Kind::Execute, false);
+    if let Ok(reply) = leader.write(write, 20 * LONG).await {
         assert_eq!(code(&reply), "skipped", "{reply:?}");
     }
     until("a leader that applies", || {
@@ -187,6 +197,41 @@ async fn a_write_for_which_no_voter_has_the_memory_is_skipped_by_itself() {
         .index;
     cluster.converged(last).await;
     let rows = query(&cluster.nodes[0], "SELECT id FROM t", ReadLevel::None).await;
+    assert_eq!(rows.expect("allowed"), ["1"]);
+}
+
+#[tokio::test(flavor = "multi_thread")]
+async fn a_write_that_may_have_been_acknowledged_is_not_skipped_by_itself() {
+    let copy = |from: &Path, to: &Path| {
+        let _ = std::fs::remove_dir_all(to);
+        let copied = Command::new("cp").arg("-a").args([from, to]).status();
+        assert!(copied.expect("cp").success());
+    };
+    let mut cluster = Cluster::form(&["a"]).await;
+    let node = cluster.leader().await;
+    let search = make_searchable(&node).await;
+    let config = cluster.stop(&node).await;
+    let (database, before) = (config.dir.join("db"), config.dir.join("db.before"));
+    copy(&database, &before);
+    cluster.nodes.push(reopen(config.clone(), &cluster.board).await);
+    let node = cluster.leader().await;
+    let index = succeed(&node, &[search]).await.index;
+    cluster.stop(&node).await;
+
+    // A power cut takes what SQLite had not flushed, and the node returns with less memory.
+    copy(&before, &database);
+    let mut small = config.clone();
+    (small.limits.entry_time_max, small.limits.entry_memory_max) = (LONG, 64 << 20);
+    let node = reopen(small, &cluster.board).await;
+    cluster.nodes.push(node.clone());
+    until("a wait that is long overdue", || {
+        assert!(node.applied() < index, "it was skipped");
+        node.status().applying.filter(|(_, time)| *time > 20 * LONG)
+    })
+    .await;
+    cluster.stop(&node).await;
+    cluster.nodes.push(reopen(config, &cluster.board).await);
+    let rows = query(&cluster.leader().await, "SELECT id FROM t", ReadLevel::Strong).await;
     assert_eq!(rows.expect("allowed"), ["1"]);
 }
 

@@ -36,8 +36,7 @@ const REFUSALS: &[&str] = &[
 ];
 
 /// The error for a request that ends within its own transaction.
-const UNFINISHED: &str =
-    "BEGIN without COMMIT: nothing of it has taken effect; send the whole transaction as one request";
+const UNFINISHED: &str = "BEGIN without COMMIT: nothing of it has taken effect; send the whole transaction as one request, or use /db/transaction";
 
 /// The settings that a request may change, as they are between requests; `foreign_keys` is the cluster's.
 const SETTINGS: &str = "PRAGMA recursive_triggers=OFF; PRAGMA ignore_check_constraints=OFF; PRAGMA legacy_alter_table=OFF; \

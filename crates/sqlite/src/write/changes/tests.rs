@@ -226,3 +226,20 @@ fn rows_of(count: u32) -> String {
         "WITH n(i) AS (SELECT 1 UNION ALL SELECT i+1 FROM n WHERE i<{count}) INSERT INTO t SELECT i, zeroblob(100000) FROM n"
     )
 }
+
+#[test]
+fn a_table_that_a_query_fills_comes_with_its_rows() {
+    let mut it = Fixture::new();
+    let copy = "CREATE TABLE IF NOT EXISTS \"a\"\"b\" AS SELECT 7 AS rowid, 'x' AS name UNION ALL SELECT 3, NULL";
+    assert_eq!(
+        it.changes(true, &[copy]),
+        [
+            "CREATE TABLE \"a\"\"b\"(rowid,name)",
+            "+a\"b 1 (rowid=7 name='x')",
+            "+a\"b 2 (rowid=3 name=NULL)"
+        ]
+    );
+    assert_eq!(it.changes(true, &[copy]), [""; 0]);
+    let undone = ["CREATE TABLE c AS SELECT 1", "INSERT INTO missing VALUES(1)"];
+    assert_eq!(it.changes(true, &undone), [""; 0]);
+}

@@ -185,7 +185,7 @@ fn a_transaction_may_stand_in_one_text_or_in_one_request() {
         it.execute("BEGIN; INSERT INTO t VALUES(6); INSERT INTO t VALUES(1); COMMIT"),
         "!UNIQUE constraint failed: t.a"
     );
-    let unfinished = "BEGIN without COMMIT: nothing of it has taken effect; send the whole transaction as one request";
+    let unfinished = "BEGIN without COMMIT: nothing of it has taken effect; send the whole transaction as one request, or use /db/transaction";
     assert_eq!(it.execute("BEGIN; INSERT INTO t VALUES(7)"), format!("!{unfinished}"));
     assert_eq!(it.execute("BEGIN"), format!("!{unfinished}"));
     assert_eq!(
