@@ -80,9 +80,10 @@ struct Shared {
 }
 
 /// The place of a connection; free again when dropped.
+#[derive(Default)]
 pub struct ConnectionPlace {
-    places: Arc<Places>,
-    address: IpAddr,
+    /// The port's places and the client's address; `None` for a connection that has a port for itself.
+    among: Option<(Arc<Places>, IpAddr)>,
     activity: Arc<Activity>,
 }
 
@@ -115,6 +116,8 @@ pub struct Watched<S> {
     activity: Arc<Activity>,
     /// The stream carries one request after the other, so that all bytes between two requests are a head's.
     is_http1: bool,
+    /// Goes with the stream to whoever takes the connection over.
+    _place: ConnectionPlace,
 }
 
 impl Places {
@@ -153,8 +156,7 @@ impl Places {
         taken.count += 1;
         taken.by_address.entry(address).or_default().push(Arc::clone(&activity));
         Some(ConnectionPlace {
-            places: Arc::clone(self),
-            address,
+            among: Some((Arc::clone(self), address)),
             activity,
         })
     }
@@ -239,7 +241,9 @@ impl ConnectionPlace {
 
 impl Drop for ConnectionPlace {
     fn drop(&mut self) {
-        self.places.lock().remove(self.address, &self.activity);
+        if let Some((places, address)) = &self.among {
+            places.lock().remove(*address, &self.activity);
+        }
     }
 }
 
@@ -376,19 +380,20 @@ impl Drop for Busy {
 
 impl<S> Watched<S> {
     /// Watches a stream of HTTP/1.1.
-    pub fn http1(stream: S, activity: Arc<Activity>) -> Self {
+    pub fn http1(stream: S, place: ConnectionPlace) -> Self {
         Self {
             stream,
-            activity,
+            activity: place.activity(),
             is_http1: true,
+            _place: place,
         }
     }
 
     /// Watches a stream of HTTP/2, which bounds heads by itself.
-    pub fn http2(stream: S, activity: Arc<Activity>) -> Self {
+    pub fn http2(stream: S, place: ConnectionPlace) -> Self {
         Self {
             is_http1: false,
-            ..Self::http1(stream, activity)
+            ..Self::http1(stream, place)
         }
     }
 

@@ -17,13 +17,16 @@ use command::request::Statement;
 use command::rows::{CellRef, Columns, End, ReadEnd, RowSink};
 use futures_util::StreamExt;
 use service::changes::{ChangeReader, Kept};
-use service::{Body, Caller, Encoder, Error, FailureKind, Identity, Read, ReadLevel, Service, Sql, Unencodable};
+use service::{
+    Body, Caller, Encoder, Error, FailureKind, HeldMemory, Identity, Read, ReadLevel, Service, Sql, Unencodable,
+};
 use tokio::sync::watch;
 use tokio::time::Instant;
 
 use crate::ApiState;
 use crate::endpoint::changes::Source;
 use crate::json::changes::{FeedMessage, write_cell};
+use crate::json::results::SHOWN_INDEX;
 use crate::json::writer::{Pretty, Writer};
 
 #[cfg(test)]
@@ -44,8 +47,8 @@ const RUN_TIME_MAX: Duration = Duration::from_secs(10);
 /// Bytes of a result that can be watched: it is in memory, since each is compared with the one before.
 const RESULT_BYTES_MAX: usize = 16 * 1024 * 1024;
 
-/// The entry that the snapshot of a read shows.
-const INDEX: &str = "SELECT idx FROM sqlite_quorlite";
+/// Bytes that a row takes in memory beyond its text, with its part of a comparison.
+const ROW_BYTES: usize = 128;
 
 /// Tables by the page where they and their indexes begin.
 const ROOTS: &str = "SELECT rootpage, tbl_name FROM sqlite_schema WHERE rootpage>0";
@@ -77,6 +80,7 @@ struct ResultSet {
     /// Names of the columns, as a JSON array.
     columns: Vec<u8>,
     rows: Vec<Row>,
+    memory: HeldMemory,
 }
 
 /// A row as JSON.
@@ -105,8 +109,9 @@ impl Subscription {
     ///
     /// Those of a read, and SQLite's error about the query.
     pub async fn begin(state: &Arc<ApiState>, caller: &Caller, read: Sql, key: &str) -> Result<Self, Error> {
-        let [statement] = read.statements.as_slice() else {
-            return Err(refused("a subscription has one query: send it as q"));
+        let statement = match read.statements.as_slice() {
+            [statement] if !has_several(&statement.sql) => statement,
+            _ => return Err(refused("a subscription has one query: send it as q")),
         };
         let service = &state.service;
         service.capture_changes(caller.timeout).await?;
@@ -170,6 +175,12 @@ impl Source for Subscription {
     fn restrict(&mut self, identity: &Identity) -> bool {
         identity.tables() == self.tables.as_ref()
     }
+}
+
+/// Checks whether another statement follows the first one of `text`.
+fn has_several(text: &str) -> bool {
+    let mut behind_first = command::sql::words(text).skip_while(|word| *word != ";");
+    behind_first.any(|word| word != ";")
 }
 
 fn refused(why: &str) -> Error {
@@ -307,7 +318,7 @@ impl Runner {
         if self.tables.is_none() {
             self.tables = self.find_tables().await;
         }
-        let statements = vec![self.statement.clone(), Statement::new(INDEX)];
+        let statements = vec![self.statement.clone(), Statement::new(SHOWN_INDEX)];
         let result = match self.query(&self.caller, statements).await {
             Err(None) => return false,
             Err(Some(error)) => Err(error),
@@ -317,6 +328,7 @@ impl Runner {
             let index = results.pop().filter(|_| !results.is_empty());
             let index = index.and_then(|index| parse_numbers(index.ok()?.rows.first()?).first().copied());
             let mut result = results.pop().unwrap_or_else(|| Ok(ResultSet::default()))?;
+            result.check_key(&self.key)?;
             // A user who may not read our table gets the entry through which the result is complete at least.
             result.index = index.unwrap_or(applied);
             Ok(result)
@@ -401,12 +413,17 @@ impl Runner {
             Busy | NoLeader | NotOpen | NotReady => None,
             _ => Some(error.to_string()),
         });
+        let mut memory = HeldMemory::default();
         let lines = match served?.answer {
             Body::Whole(bytes) => bytes.to_vec(),
             Body::Stream(mut chunks) => {
-                let mut lines = Vec::new();
+                let (mut lines, mut rows) = (Vec::new(), 0);
                 while let Some(chunk) = chunks.next().await {
-                    lines.extend_from_slice(&chunk.map_err(|broken| Some(broken.0))?);
+                    let chunk = chunk.map_err(|broken| Some(broken.0))?;
+                    lines.extend_from_slice(&chunk);
+                    rows += chunk.split(|byte| *byte == b'\n').count();
+                    // The message about a change may hold each row once more.
+                    memory.try_set(2 * lines.len() + rows * ROW_BYTES).map_err(Some)?;
                     if lines.len() > RESULT_BYTES_MAX {
                         return Err(Some(format!(
                             "the result has more than {} MiB, and is too long to be watched: select less",
@@ -417,8 +434,30 @@ impl Runner {
                 lines
             }
         };
-        Ok(parse(&lines))
+        let mut results = parse(&lines);
+        if let Some(Ok(first)) = results.first_mut() {
+            first.memory = memory;
+        }
+        Ok(results)
     }
+}
+
+impl ResultSet {
+    /// Checks that each name in `key` is that of a column.
+    fn check_key(&self, key: &str) -> Result<(), String> {
+        let columns: Vec<String> = serde_json::from_slice(&self.columns).unwrap_or_default();
+        let is_missing = |name: &String| !columns.iter().any(|column| column.eq_ignore_ascii_case(name));
+        match key_names(key).into_iter().find(is_missing) {
+            Some(name) => Err(format!("key names {name}, which is no column of the result")),
+            None => Ok(()),
+        }
+    }
+}
+
+/// Splits the names of a key at their commas.
+fn key_names(key: &str) -> Vec<String> {
+    let names = key.split(',').map(|name| name.trim().to_owned());
+    names.filter(|name| !name.is_empty()).collect()
 }
 
 fn parse_numbers(row: &Row) -> Vec<u64> {
@@ -440,9 +479,8 @@ const END: u8 = b'E';
 
 impl ResultLines {
     fn new(key: &str) -> Self {
-        let key = key.split(',').map(|name| name.trim().to_owned());
         Self {
-            key: key.filter(|name| !name.is_empty()).collect(),
+            key: key_names(key),
             places: Vec::new(),
             out: Vec::new(),
         }

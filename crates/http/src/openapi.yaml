@@ -72,6 +72,7 @@ paths:
         - $ref: "#/components/parameters/blob_array"
         - $ref: "#/components/parameters/stored_dates"
         - $ref: "#/components/parameters/qualify_columns"
+        - $ref: "#/components/parameters/shown_index"
         - $ref: "#/components/parameters/run"
         - $ref: "#/components/parameters/redirect"
         - $ref: "#/components/parameters/timeout"
@@ -105,6 +106,7 @@ paths:
         - $ref: "#/components/parameters/blob_array"
         - $ref: "#/components/parameters/stored_dates"
         - $ref: "#/components/parameters/qualify_columns"
+        - $ref: "#/components/parameters/shown_index"
         - $ref: "#/components/parameters/run"
         - $ref: "#/components/parameters/redirect"
         - $ref: "#/components/parameters/timeout"
@@ -1053,6 +1055,7 @@ components:
     run: { name: run, in: query, allowEmptyValue: true, description: The statements may name the tables of `quorlite run`. Needs the permission `run`., schema: { type: boolean } }
     qualify_columns: { name: qualify_columns, in: query, allowEmptyValue: true, description: On when present., schema: { type: boolean } }
     raft_index: { name: raft_index, in: query, allowEmptyValue: true, description: On when present., schema: { type: boolean } }
+    shown_index: { name: shown_index, in: query, allowEmptyValue: true, description: "On when present: all statements see one state, and raft_index names its last entry.", schema: { type: boolean } }
     redirect: { name: redirect, in: query, allowEmptyValue: true, description: On when present., schema: { type: boolean } }
     queue: { name: queue, in: query, allowEmptyValue: true, description: On when present., schema: { type: boolean } }
     wait: { name: wait, in: query, allowEmptyValue: true, description: On when present., schema: { type: boolean } }

@@ -283,7 +283,7 @@ enum Foreign {
 ///
 /// [`Foreign`]
 fn check(state: &ApiState, head: &Parts, permission: Permission) -> Result<(), Foreign> {
-    if head.uri.path().starts_with(READYZ) {
+    if head.uri.path().starts_with(READYZ) && !socket::is_upgrade(head) {
         return Ok(());
     }
     let asked = match head.uri.authority() {

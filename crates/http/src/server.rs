@@ -144,16 +144,9 @@ impl Listener {
                     // Answers are written whole; waiting for more would only delay them.
                     socket.set_nodelay(true).ok();
                     let (state, stop) = (Arc::clone(&state), stop.clone());
-                    let activity = place.activity();
-                    match &self.tls {
-                        None => {
-                            let connection = http1_connection(state, (socket, activity), Some(client), stop);
-                            connections.spawn(holding(place, connection))
-                        }
-                        Some(tls) => {
-                            let connection = serve_tls_connection(tls.clone(), state, (socket, activity), client, stop);
-                            connections.spawn(holding(place, connection))
-                        }
+                    match self.tls.clone() {
+                        None => connections.spawn(http1_connection(state, (socket, place), Some(client), stop)),
+                        Some(tls) => connections.spawn(serve_tls_connection(tls, state, (socket, place), client, stop)),
                     };
                 }
                 Err(error) => {
@@ -165,12 +158,6 @@ impl Listener {
         drop(self.socket);
         while connections.join_next().await.is_some() {}
     }
-}
-
-/// Keeps the place of a connection until that ends.
-async fn holding(place: ConnectionPlace, connection: impl Future<Output = ()>) {
-    connection.await;
-    drop(place);
 }
 
 /// Returns the answer for a connection that is closed before its request is read.
@@ -192,18 +179,19 @@ pub async fn serve_connection<S>(state: Arc<ApiState>, stream: S, client: Option
 where
     S: AsyncRead + AsyncWrite + Unpin + Send + 'static,
 {
-    http1_connection(state, (stream, Arc::default()), client, stop).await;
+    http1_connection(state, (stream, ConnectionPlace::default()), client, stop).await;
 }
 
 async fn http1_connection<S>(
     state: Arc<ApiState>,
-    (stream, activity): (S, Arc<Activity>),
+    (stream, place): (S, ConnectionPlace),
     client: Option<SocketAddr>,
     stop: Stop,
 ) where
     S: AsyncRead + AsyncWrite + Unpin + Send + 'static,
 {
-    let stream = Watched::http1(stream, Arc::clone(&activity));
+    let activity = place.activity();
+    let stream = Watched::http1(stream, place);
     let service = service_fn(move |request| answer(&state, request, client, &activity));
     let connection = http1::Builder::new()
         .timer(TokioTimer::new())
@@ -274,7 +262,10 @@ fn answer(
     // But a browser sends the user that it knows only after a challenge.
     let asks_itself =
         request.headers().contains_key("x-quorlite-console") && request.headers().contains_key(AUTHORIZATION);
-    let request = request.map(|body| request::Body::of(body, stall_max(&state), &busy));
+    let mut request = request.map(|body| request::Body::of(body, stall_max(&state), &busy));
+    if request.headers().contains_key(header::UPGRADE) {
+        request.extensions_mut().insert(busy.clone());
+    }
     Box::pin(async move {
         let response = route::answer(Arc::clone(&state), request, client).await;
         let mut response = respond(&state, response, allow_origin);
@@ -381,11 +372,11 @@ const HTTP2_HEAD_BYTES_MAX: u32 = 64 * 1024;
 async fn serve_tls_connection(
     tls: Acceptor,
     state: Arc<ApiState>,
-    (socket, activity): (TcpStream, Arc<Activity>),
+    (socket, place): (TcpStream, ConnectionPlace),
     client: SocketAddr,
     mut stop: Stop,
 ) {
-    let handshaking = activity.begin();
+    let handshaking = place.activity().begin();
     let shaken = tokio::select! {
         shaken = tokio::time::timeout(HANDSHAKE_TIME_MAX, async {
             if is_plain(&socket).await? {
@@ -402,9 +393,9 @@ async fn serve_tls_connection(
             let reads = &state.service.counters().requests.tls_cert_fetched;
             reads.store(tls.reads(), Ordering::Relaxed);
             if stream.get_ref().1.alpn_protocol() == Some(HTTP2) {
-                http2_connection(state, (stream, activity), client, stop).await;
+                http2_connection(state, (stream, place), client, stop).await;
             } else {
-                http1_connection(state, (stream, activity), Some(client), stop).await;
+                http1_connection(state, (stream, place), Some(client), stop).await;
             }
         }
         Ok(None) => {}
@@ -415,13 +406,14 @@ async fn serve_tls_connection(
 /// Serves many requests at a time on one connection: browsers and Go's clients choose this where it is offered.
 async fn http2_connection<S>(
     state: Arc<ApiState>,
-    (stream, activity): (S, Arc<Activity>),
+    (stream, place): (S, ConnectionPlace),
     client: SocketAddr,
     stop: Stop,
 ) where
     S: AsyncRead + AsyncWrite + Unpin + Send + 'static,
 {
-    let stream = Watched::http2(stream, Arc::clone(&activity));
+    let activity = place.activity();
+    let stream = Watched::http2(stream, place);
     let service = service_fn(move |request| answer(&state, request, Some(client), &activity));
     let connection = http2::Builder::new(TokioExecutor::new())
         .timer(TokioTimer::new())

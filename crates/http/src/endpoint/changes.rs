@@ -13,7 +13,7 @@ use futures_util::stream;
 use hyper::StatusCode;
 use hyper::header::{ACCEPT, CACHE_CONTROL, HeaderMap, HeaderValue};
 use service::changes::{ChangeReader, Kept};
-use service::{Body, Broken, Credentials, Error, FailureKind, Identity, Permission};
+use service::{Body, Broken, Credentials, Error, FailureKind, HeldMemory, Identity, Permission};
 use tokio::time::Instant;
 
 use crate::ApiState;
@@ -201,7 +201,7 @@ fn stream(request: &ApiRequest, source: impl Source) -> ApiResponse {
     let chunks = stream::unfold(Some(open), |open| async move {
         let mut open = open?;
         let (chunk, goes_on) = open.next_chunk().await?;
-        let chunk: Result<Bytes, Broken> = Ok(chunk.into());
+        let chunk: Result<Bytes, Broken> = Ok(response::held(chunk));
         Some((chunk, goes_on.then_some(open)))
     });
     let mut headers = HeaderMap::new();
@@ -238,13 +238,15 @@ impl<S: Source> OpenStream<S> {
         let mut stopping = self.state.stopping();
         let silent_until = Instant::now() + HEARTBEAT_INTERVAL;
         loop {
-            if self.checked.elapsed() >= PERMISSION_INTERVAL && !self.check().await {
-                return Some((self.failure("this user may no longer read this"), false));
+            if self.checked.elapsed() >= PERMISSION_INTERVAL
+                && let Err(error) = self.check().await
+            {
+                return Some((self.failure(error), false));
             }
             let check_at = (self.checked + PERMISSION_INTERVAL).min(silent_until);
             tokio::select! {
-                messages = self.source.next() => return Some(match messages {
-                    Ok(messages) => (self.render(&messages), true),
+                messages = self.source.next() => return Some(match messages.and_then(|messages| self.chunk(&messages)) {
+                    Ok(chunk) => (chunk, true),
                     Err(error) => (self.failure(&error), false),
                 }),
                 () = tokio::time::sleep_until(check_at) => {}
@@ -257,14 +259,26 @@ impl<S: Source> OpenStream<S> {
         }
     }
 
-    /// Checks whether the client may still read the stream: the file of users may have changed.
-    async fn check(&mut self) -> bool {
+    /// Checks that the stream can go on: the file of users or the cluster's settings may have changed.
+    async fn check(&mut self) -> Result<(), &'static str> {
         self.checked = Instant::now();
+        if self.state.service.captures_changes() == Ok(false) {
+            return Err("the cluster's setting changes was switched off: row changes are no longer captured");
+        }
         let access = self.state.service.access();
         let admitted = access
             .admit(self.credentials.clone(), Permission::Query, self.client)
             .await;
-        admitted.is_ok_and(|identity| self.source.restrict(&identity))
+        match admitted.is_ok_and(|identity| self.source.restrict(&identity)) {
+            true => Ok(()),
+            false => Err("this user may no longer read this"),
+        }
+    }
+
+    /// Renders messages, unless the memory for reads is used up: many clients that do not read would hold a copy each.
+    fn chunk(&self, messages: &[FeedMessage]) -> Result<Vec<u8>, String> {
+        let chunk = self.render(messages);
+        HeldMemory::default().try_set(chunk.len()).map(|()| chunk)
     }
 
     fn render(&self, messages: &[FeedMessage]) -> Vec<u8> {

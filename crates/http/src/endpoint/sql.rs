@@ -15,7 +15,7 @@ use xxhash_rust::xxh3::xxh3_64;
 
 use crate::endpoint::{GET_POST, POST, transaction};
 use crate::json::reader::{self, Malformed};
-use crate::json::results::{Form, JsonRows, Results, Style, Tail};
+use crate::json::results::{Form, JsonRows, Results, SHOWN_INDEX, Style, Tail};
 use crate::json::writer::{self, Pretty, Writer};
 use crate::request::{ApiRequest, client_key};
 use crate::response::{self, ApiResponse};
@@ -118,7 +118,19 @@ async fn query(request: &mut ApiRequest) -> ApiResponse {
     }
     let (style, began) = (request.params.style(), request.caller.began);
     let warnings = warnings(request, &sql.statements);
-    let rows = || JsonRows::new(style, Form::Query, began).with_warnings(warnings.clone());
+    let has_index = request.params.flag("shown_index");
+    if has_index && request.caller.identity.tables().is_some() {
+        let text = "shown_index is not for a user who may only query some tables: take raft_index of a strong read";
+        return ApiResponse::failure(StatusCode::BAD_REQUEST, text);
+    }
+    if has_index {
+        sql.statements.insert(0, Statement::new(SHOWN_INDEX));
+        sql.atomic = true;
+    }
+    let rows = || {
+        let rows = JsonRows::new(style, Form::Query, began).with_warnings(warnings.clone());
+        if has_index { rows.with_shown_index() } else { rows }
+    };
     match request.service().query(&request.caller, sql, rows).await {
         Ok(served) => served_by(request, ApiResponse::json(served.answer), served.by.as_deref()),
         Err(error) => failed(request, &error),

@@ -30,6 +30,9 @@ use crate::json::writer::{self, Mark, OutOfRange, Pretty, Writer, push_string};
 #[cfg(test)]
 mod tests;
 
+/// The query for the last entry that the snapshot of a read shows.
+pub const SHOWN_INDEX: &str = "SELECT idx FROM sqlite_quorlite";
+
 /// The format of an answer.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
 pub struct Style {
@@ -93,6 +96,9 @@ pub struct Results {
 pub struct JsonRows {
     results: Results,
     began: Instant,
+    /// Whether the result of [`SHOWN_INDEX`] is still to come, before those of the client.
+    awaits_index: bool,
+    shown_index: Option<u64>,
 }
 
 /// The element that is being written.
@@ -424,7 +430,17 @@ impl JsonRows {
         Self {
             results: Results::new(style, form),
             began,
+            awaits_index: false,
+            shown_index: None,
         }
+    }
+
+    /// Takes the first result as that of [`SHOWN_INDEX`], and answers it as `raft_index`.
+    #[must_use]
+    pub fn with_shown_index(mut self) -> Self {
+        self.awaits_index = true;
+        self.results.style.raft_index = true;
+        self
     }
 
     /// Adds warnings; see [`Results::with_warnings`].
@@ -437,14 +453,24 @@ impl JsonRows {
 
 impl RowSink for JsonRows {
     fn columns(&mut self, columns: &Columns) -> ControlFlow<()> {
+        if self.awaits_index {
+            return ControlFlow::Continue(());
+        }
         self.results.columns(columns)
     }
 
     fn row(&mut self, cells: &[CellRef<'_>]) -> ControlFlow<()> {
+        if let (true, [CellRef::Integer(index)]) = (self.awaits_index, cells) {
+            self.shown_index = u64::try_from(*index).ok();
+            return ControlFlow::Continue(());
+        }
         self.results.row(cells)
     }
 
     fn end(&mut self, end: End, elapsed: Duration) -> ControlFlow<()> {
+        if std::mem::take(&mut self.awaits_index) {
+            return ControlFlow::Continue(());
+        }
         self.results.end(end, elapsed)
     }
 }
@@ -462,7 +488,7 @@ impl Encoder for JsonRows {
         self.results.finish(&Tail {
             error: end.error,
             elapsed: self.began.elapsed(),
-            index: end.index,
+            index: self.shown_index.unwrap_or(end.index),
             ..Tail::default()
         })
     }

@@ -97,6 +97,16 @@ impl StreamRequest {
         }
     }
 
+    /// Returns the bytes of all texts that this request names by their numbers in `texts`.
+    pub fn stored_bytes(&self, texts: &BTreeMap<i32, String>) -> usize {
+        match self {
+            Self::Execute(statement) => statement.text.stored_bytes(texts),
+            Self::Batch(steps) => steps.iter().map(|step| step.statement.text.stored_bytes(texts)).sum(),
+            Self::Sequence(text) | Self::Describe(text) => text.stored_bytes(texts),
+            Self::StoreSql(..) | Self::CloseSql(_) | Self::GetAutocommit | Self::Close | Self::CloseStream => 0,
+        }
+    }
+
     /// Replaces the numbers of texts by the texts themselves, as far as `texts` has them.
     pub fn insert_texts(&mut self, texts: &BTreeMap<i32, String>) {
         let insert = |text: &mut Text| {
@@ -144,6 +154,16 @@ pub enum Text {
     Sql(String),
     /// The number of a text that the stream has stored.
     Stored(i32),
+}
+
+impl Text {
+    /// Returns the length of the text in `texts` that this names by its number; 0 for any other.
+    pub fn stored_bytes(&self, texts: &BTreeMap<i32, String>) -> usize {
+        match self {
+            Self::Stored(id) => texts.get(id).map_or(0, String::len),
+            Self::Sql(_) => 0,
+        }
+    }
 }
 
 /// A statement with its arguments.

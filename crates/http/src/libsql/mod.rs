@@ -20,12 +20,12 @@ use std::sync::Arc;
 use futures_util::StreamExt;
 use futures_util::stream::{iter, unfold};
 use hyper::{Method, StatusCode};
-use service::{Body, Caller, Permission};
+use service::{Body, Caller, HeldMemory, Permission};
 use tokio::sync::mpsc;
 
 use crate::ApiState;
-use crate::libsql::message::{Cursor, Invalid, Pipeline, Step};
-use crate::libsql::results::{Form, Results};
+use crate::libsql::message::{Cursor, Invalid, Pipeline, Step, StreamRequest};
+use crate::libsql::results::{Form, Results, StatementError};
 use crate::libsql::stream::Stream;
 use crate::request::ApiRequest;
 use crate::response::ApiResponse;
@@ -86,13 +86,20 @@ async fn pipeline(request: &mut ApiRequest) -> ApiResponse {
         Err(invalid) => return refused(&invalid),
     };
     let mut out = b"{\"results\":[".to_vec();
+    let (mut memory, mut room) = (HeldMemory::default(), Ok(()));
     for (place, request) in requests.into_iter().enumerate() {
+        // Once one request is refused, all are: it may have been a BEGIN.
+        room = room.and_then(|()| memory.try_set(out.len()));
         if place > 0 {
             out.push(b',');
         }
         let start = out.len();
         out.extend_from_slice(b"{\"type\":\"ok\",\"response\":");
-        if let Err(error) = stream.answer(request, &mut out).await {
+        let answered = match &room {
+            Err(message) if request != StreamRequest::Close => Err(StatementError::new("RESPONSE_TOO_LARGE", message)),
+            _ => stream.answer(request, &mut out).await,
+        };
+        if let Err(error) = answered {
             out.truncate(start);
             out.extend_from_slice(b"{\"type\":\"error\",\"error\":");
             error.write(&mut out);

@@ -14,12 +14,13 @@ use bytes::Bytes;
 use command::request::{Changes, OutcomeKind, Rows, StatementResult, Value};
 use command::rows::{CellRef, Columns, End, Replayed, RowSink, replay};
 use futures_util::StreamExt;
-use service::{Body, Broken, Error, FailureKind};
+use service::{Body, Broken, Error, FailureKind, HeldMemory};
 use tokio::sync::mpsc;
 
 use crate::json::writer::push_string;
-use crate::libsql::message::BASE64;
+use crate::libsql::message::{BASE64, Condition};
 use crate::libsql::statement::{Counts, StatementClass};
+use crate::response::held;
 
 /// Bytes of the results in one answer, as far as they are in memory until the last statement has run.
 const RESULTS_BYTES_MAX: usize = 64 * 1024 * 1024;
@@ -78,6 +79,7 @@ pub struct Results {
     ignored: usize,
     /// Takes the results as they grow long; `None` if they are sent as a whole.
     chunks: Option<mpsc::Sender<Chunk>>,
+    memory: HeldMemory,
 }
 
 impl StatementError {
@@ -181,6 +183,7 @@ impl Results {
             rows: 0,
             ignored: 0,
             chunks: None,
+            memory: HeldMemory::default(),
         }
     }
 
@@ -196,7 +199,8 @@ impl Results {
     pub async fn flush(&mut self) -> bool {
         match &self.chunks {
             Some(chunks) if self.json.len() >= CHUNK_BYTES => {
-                chunks.send(Ok(std::mem::take(&mut self.json).into())).await.is_ok()
+                self.memory.set(0);
+                chunks.send(Ok(held(std::mem::take(&mut self.json)))).await.is_ok()
             }
             _ => true,
         }
@@ -341,8 +345,16 @@ impl RowSink for Results {
         if self.ignored > 0 {
             return ControlFlow::Continue(());
         }
-        if self.json.len() > RESULTS_BYTES_MAX {
-            self.fail(StatementError::new("RESPONSE_TOO_LARGE", TOO_LONG));
+        let row_bytes = cells.iter().map(|cell| match cell {
+            CellRef::Text(bytes) | CellRef::Blob(bytes) => bytes.len(),
+            CellRef::Null | CellRef::Integer(_) | CellRef::Real(_) => 0,
+        });
+        let room = match self.json.len() {
+            bytes if bytes > RESULTS_BYTES_MAX => Err(TOO_LONG.to_owned()),
+            bytes => self.memory.try_set(bytes + row_bytes.sum::<usize>()),
+        };
+        if let Err(message) = room {
+            self.fail(StatementError::new("RESPONSE_TOO_LARGE", message));
             return ControlFlow::Break(());
         }
         if self.form == Form::Cursor {
@@ -526,5 +538,17 @@ fn counters(class: &StatementClass, changes: Changes) -> Counters {
             rowid: Some(changes.last_insert_id),
         },
         _ => Counters::default(),
+    }
+}
+
+/// Checks whether a condition holds, as far as the steps before have run.
+pub fn holds(condition: &Condition, results: &Results, is_autocommit: bool) -> bool {
+    match condition {
+        Condition::Ok(step) => results.is_ok(*step),
+        Condition::Error(step) => !results.is_ok(*step),
+        Condition::Not(inner) => !holds(inner, results, is_autocommit),
+        Condition::And(all) => all.iter().all(|inner| holds(inner, results, is_autocommit)),
+        Condition::Or(any) => any.iter().any(|inner| holds(inner, results, is_autocommit)),
+        Condition::IsAutocommit => is_autocommit,
     }
 }

@@ -24,11 +24,13 @@ use command::rows::{CellRef, RowEncoder};
 use command::sql;
 use serde::{Deserialize, Serialize};
 use service::session::{BeginTransaction, TransactionMode, TransactionReply, TransactionToken};
-use service::{Answer, Caller, Error, FailureKind, Read, Service, Sql, StatementDescription};
+use service::{Answer, Caller, Error, FailureKind, HeldMemory, Read, Service, Sql, StatementDescription};
 
 use crate::json::writer::push_string;
 use crate::libsql::message::{self, Condition, Invalid, Step, StreamRequest, Text};
-use crate::libsql::results::{Counters, Form, Results, StatementError, add, integer, show, write_batch, write_columns};
+use crate::libsql::results::{
+    Counters, Form, Results, StatementError, add, holds, integer, show, write_batch, write_columns,
+};
 use crate::libsql::statement::{
     BeginMode, Counts, FOREIGN_KEYS, SETTINGS, StatementClass, asks_counters, classify, is_returning_insert,
     parameters, split,
@@ -312,6 +314,15 @@ impl<'r> Stream<'r> {
 
     /// Runs the steps of a batch whose conditions hold.
     pub async fn batch(&mut self, steps: Vec<Step>, results: &mut Results) {
+        // Each step gets its own copy of a stored text.
+        let stored = steps
+            .iter()
+            .map(|step| step.statement.text.stored_bytes(&self.state.texts));
+        let mut memory = HeldMemory::default();
+        if let Err(message) = memory.try_set(stored.sum()) {
+            let error = StatementError::new("SQLITE_TOOBIG", message);
+            return steps.iter().for_each(|_| results.fail(error.clone()));
+        }
         let (conditions, statements): (Vec<_>, Vec<_>) =
             steps.into_iter().map(|step| (step.condition, step.statement)).unzip();
         let mut ready: Vec<_> = statements
@@ -793,9 +804,9 @@ impl<'r> Stream<'r> {
         }
         match split(&text).as_slice() {
             [] => Err(StatementError::new("SQL_NO_STATEMENT", "the SQL text has no statement")),
-            [_] => Ok(ready(Statement {
+            [only] => Ok(ready(Statement {
                 parameters: statement.parameters,
-                ..Statement::new(text)
+                ..Statement::new(*only)
             })),
             _ => Err(StatementError::new(
                 "SQL_MANY_STATEMENTS",
@@ -831,18 +842,6 @@ fn sql(statements: Vec<Statement>) -> Sql {
             ..Read::default()
         }),
         ..Sql::default()
-    }
-}
-
-/// Checks whether a condition holds, as far as the steps before have run.
-fn holds(condition: &Condition, results: &Results, is_autocommit: bool) -> bool {
-    match condition {
-        Condition::Ok(step) => results.is_ok(*step),
-        Condition::Error(step) => !results.is_ok(*step),
-        Condition::Not(inner) => !holds(inner, results, is_autocommit),
-        Condition::And(all) => all.iter().all(|inner| holds(inner, results, is_autocommit)),
-        Condition::Or(any) => any.iter().any(|inner| holds(inner, results, is_autocommit)),
-        Condition::IsAutocommit => is_autocommit,
     }
 }
 

@@ -63,7 +63,7 @@ async fn each_type_comes_back_as_it_was_sent() {
         { "type": "blob", "base64": "AQ==" },
         { "type": "blob", "base64": "AQI" },
     ]);
-    let result = execute(&world, "SELECT ?, ?, ?, ?, ?, ?, ?;", args).await;
+    let result = execute(&world, "SELECT ?, ?, ?, ?, ?, ?, ?; -- all types", args).await;
     assert_eq!(
         result["rows"][0],
         json!([
@@ -376,15 +376,22 @@ async fn a_page_of_an_allowed_site_is_let_in() {
             .send(hyper::Method::POST, "/v2/pipeline", &[("origin", origin)], &body)
             .await;
         assert_eq!(answered.status == 200, allowed.is_some());
-        assert_eq!(connect(&world, &[("origin", origin)]).await.is_ok(), allowed.is_some());
+        assert_eq!(
+            connect(&world, "/", &[("origin", origin)]).await.is_ok(),
+            allowed.is_some()
+        );
     }
 }
 
 type Socket = WebSocketStream<TcpStream>;
 
 /// Asks for a WebSocket, with more headers.
-async fn connect(world: &World, headers: &[(&'static str, &str)]) -> Result<(Socket, Response), tungstenite::Error> {
-    let mut request = "ws://here:4001/".into_client_request().unwrap();
+async fn connect(
+    world: &World,
+    path: &str,
+    headers: &[(&'static str, &str)],
+) -> Result<(Socket, Response), tungstenite::Error> {
+    let mut request = format!("ws://here:4001{path}").into_client_request().unwrap();
     for (name, value) in headers {
         request.headers_mut().insert(*name, value.parse().unwrap());
     }
@@ -395,7 +402,7 @@ async fn connect(world: &World, headers: &[(&'static str, &str)]) -> Result<(Soc
 #[tokio::test]
 async fn a_socket_has_many_streams() {
     let world = World::leading().await;
-    let (mut socket, response) = connect(&world, &[("sec-websocket-protocol", "hrana3,hrana2,hrana1")])
+    let (mut socket, response) = connect(&world, "/", &[("sec-websocket-protocol", "hrana3,hrana2,hrana1")])
         .await
         .unwrap();
     assert_eq!(response.headers()["sec-websocket-protocol"], "hrana2");
@@ -442,12 +449,14 @@ async fn a_page_of_another_site_gets_no_socket() {
         &[("origin", "http://evil.example")][..],
         &[("origin", "http://evil.example"), ("authorization", "Bearer invented")],
     ] {
-        let Err(tungstenite::Error::Http(refused)) = connect(&world, headers).await else {
-            panic!("{headers:?}: a socket");
-        };
-        assert_eq!(refused.status(), 403);
+        for path in ["/", "/readyz"] {
+            let Err(tungstenite::Error::Http(refused)) = connect(&world, path, headers).await else {
+                panic!("{path} {headers:?}: a socket");
+            };
+            assert_eq!(refused.status(), 403);
+        }
     }
-    assert!(connect(&world, &[("origin", "http://here:4001")]).await.is_ok());
+    assert!(connect(&world, "/", &[("origin", "http://here:4001")]).await.is_ok());
 }
 
 #[tokio::test]

@@ -395,3 +395,88 @@ async fn a_live_query_tells_what_changes() {
     let refused = server.get("/db/subscribe?q=SELECT%20missing").await;
     assert!(refused.body.contains("no such column: missing"), "{}", refused.body);
 }
+
+#[tokio::test]
+async fn a_subscription_that_cannot_be_meant_is_refused() {
+    let (_held, dir) = folder();
+    let server = Server::start(&dir, &[]).await;
+    for (query, error) in [
+        ("q=SELECT+1+AS+id&key=nope", "key names nope"),
+        ("q=SELECT+1%3BSELECT+2", "has one query"),
+    ] {
+        let refused = server.get(&format!("/db/subscribe?{query}")).await;
+        assert!(refused.body.contains(error), "{}", refused.body);
+    }
+}
+
+#[tokio::test]
+async fn a_read_names_the_entry_after_which_its_consumer_goes_on() {
+    let trio = Trio::form().await;
+    let follower = &trio.nodes[1];
+    follower.say("/db/execute", CREATE).await;
+    let indexes = insert(follower, 2).await;
+    for level in ["weak", "linearizable"] {
+        let target = format!("/db/query?shown_index&level={level}&q=SELECT+count(*)+FROM+t");
+        let read = follower.get(&target).await.json();
+        assert_eq!(
+            read["results"],
+            json!([{"columns": ["count(*)"], "types": ["integer"], "values": [[2]]}])
+        );
+        assert_eq!(read["raft_index"], indexes[1]);
+    }
+}
+
+#[tokio::test]
+async fn nobody_waits_in_vain_once_capture_is_switched_off() {
+    let sink = Sink::start(Mood::Fine).await;
+    let (_held, dir) = folder();
+    let off = r#"{"changes":false}"#;
+    let sending = Server::start(&dir, &["-cdc-config", &sink.url]).await;
+    sending.say("/db/execute", CREATE).await;
+    insert(&sending, 1).await;
+    sink.until(1, &sending).await;
+    sending.say("/quorlite/settings", off).await;
+    // The configuration asks for it again.
+    let is_on = |answer: &Answer| answer.json()["changes"] == true;
+    sending.until("/quorlite/settings", is_on).await;
+
+    let (_held, dir) = folder();
+    let server = Server::start(&dir, &[]).await;
+    let mut live = Lines::open(&server, "/db/subscribe?q=SELECT+1").await;
+    live.next().await;
+    let mut pace = tokio::time::interval(Duration::from_millis(100));
+    let switching = async {
+        loop {
+            // The wish of the subscription may switch it on once more.
+            server.say("/quorlite/settings", off).await;
+            pace.tick().await;
+        }
+    };
+    let last = tokio::select! {
+        last = live.next() => last,
+        never = switching => never,
+    };
+    assert!(last["error"].as_str().unwrap().contains("switched off"), "{last}");
+}
+
+#[tokio::test]
+async fn changes_go_when_they_are_too_old_or_too_many() {
+    for flag in ["-changes-age-max=200ms", "-changes-bytes-max=400"] {
+        let (_held, dir) = folder();
+        let server = Server::start(&dir, &[flag]).await;
+        server.say("/db/execute", CREATE).await;
+        server.say("/quorlite/settings", r#"{"changes":true}"#).await;
+        let indexes = insert(&server, 20).await;
+        let target = format!("/db/changes?from={}", indexes[0]);
+        let gone = async {
+            loop {
+                let mut feed = Lines::open(&server, &target).await;
+                feed.next().await;
+                if feed.next().await.get("gap").is_some() {
+                    return;
+                }
+            }
+        };
+        assert!(tokio::time::timeout(PATIENCE, gone).await.is_ok(), "{flag}");
+    }
+}

@@ -3,6 +3,9 @@
 use std::fs;
 use std::path::{Path, PathBuf};
 
+use hyper::Method;
+use serde_json::json;
+
 use crate::cluster::assert_same_content;
 use crate::server::{Addresses, Server, folder};
 
@@ -65,6 +68,29 @@ async fn query(node: &Server, sql: &str) -> String {
     node.say("/db/query?level=none", &body).await
 }
 
+/// Sends small requests whose results or texts take more memory than the node has.
+async fn attack_memory(node: &Server) {
+    let begun = node.post("/db/transaction", r#"{"mode":"read"}"#).await.json();
+    let within = [("x-quorlite-transaction", begun["transaction"].as_str().unwrap())];
+    let reads = json!(vec!["SELECT zeroblob(30000000)"; 100]).to_string();
+    let steps = vec![json!({"stmt": {"sql_id": 1}}); 1000];
+    let copies = json!({"requests": [
+        {"type": "store_sql", "sql_id": 1, "sql": format!("SELECT 1 -- {}", "x".repeat(2_000_000))},
+        {"type": "batch", "batch": {"steps": steps}},
+        {"type": "close"},
+    ]});
+    for answer in [
+        node.send(Method::POST, "/db/query", &within, &reads).await,
+        node.post("/v2/pipeline", &copies.to_string()).await,
+    ] {
+        assert!(
+            answer.body.contains("more memory than this node has left"),
+            "{:.500}",
+            answer.body
+        );
+    }
+}
+
 /// Sends what once ended nodes, and checks that others can write after each.
 async fn attack(nodes: &[Server], has_limit: bool) {
     let first = &nodes[0];
@@ -110,6 +136,7 @@ async fn attack(nodes: &[Server], has_limit: bool) {
                 "{}",
                 &long[..long.len().min(500)]
             );
+            attack_memory(node).await;
         }
         let written = execute(node, "INSERT INTO kept VALUES(1)").await;
         assert!(written.contains(r#""rows_affected":1"#), "{written}\n{}", node.log());

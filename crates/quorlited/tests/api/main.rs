@@ -27,6 +27,7 @@ mod recovery;
 mod restores;
 mod server;
 mod shortage;
+mod sockets;
 mod strangers;
 mod transactions;
 mod users;

@@ -1,5 +1,6 @@
 //! A server process on free ports, and a client for it.
 
+use std::fs::{DirEntry, read_dir, read_to_string};
 use std::io::{BufRead, BufReader};
 use std::path::{Path, PathBuf};
 use std::process::{Child, Command, ExitStatus, Stdio};
@@ -175,6 +176,15 @@ impl Server {
             .args([&format!("-{name}"), &self.child.id().to_string()])
             .status();
         assert!(status.unwrap().success());
+        // Each thread stops by itself, and some may go on for a moment.
+        let threads = format!("/proc/{}/task", self.child.id());
+        let runs =
+            |thread: DirEntry| read_to_string(thread.path().join("stat")).is_ok_and(|stat| !stat.contains(") T "));
+        let deadline = Instant::now() + PATIENCE;
+        while name == "STOP" && read_dir(&threads).unwrap().flatten().any(runs) {
+            assert!(Instant::now() < deadline, "it does not stop");
+            std::thread::yield_now();
+        }
     }
 
     /// Waits for its end.

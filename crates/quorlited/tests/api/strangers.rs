@@ -137,3 +137,32 @@ async fn a_secret_in_a_file_is_introduced_node_by_node() {
     assert!(refused.log().contains("-cluster-secret-file"), "{}", refused.log());
     Server::start(&dir, &[&join[..], &file].concat()).await;
 }
+
+#[tokio::test]
+async fn the_secret_stands_in_its_own_file_alone() {
+    let trio = Trio::form().await;
+    let node = &trio.nodes[0];
+    node.say("/db/execute", r#"["CREATE TABLE t (a)"]"#).await;
+    let mut places = vec![node.log().into_bytes()];
+    for target in ["/db/backup", "/status", "/debug/vars", "/nodes", "/metrics"] {
+        places.push(node.fetch(target).await.to_vec());
+    }
+    let (secret_file, mut paths) = (trio.dir(0).join("secret"), vec![trio.dir(0)]);
+    while let Some(path) = paths.pop() {
+        match std::fs::read_dir(&path) {
+            Ok(entries) => paths.extend(entries.flatten().map(|entry| entry.path())),
+            // Most of a new segment of the log is empty.
+            Err(_) if path != secret_file => {
+                places.extend(std::fs::read(path).map(|bytes| bytes[..bytes.len().min(1 << 18)].to_vec()))
+            }
+            Err(_) => {}
+        }
+    }
+    // The record has a header and a checksum around the secret.
+    let record = std::fs::read(secret_file).unwrap();
+    let part = &record[record.len() - 24..][..16];
+    let hex: String = part.iter().map(|byte| format!("{byte:02x}")).collect();
+    for place in places {
+        assert!(!place.windows(16).any(|bytes| bytes == part) && !String::from_utf8_lossy(&place).contains(&hex));
+    }
+}

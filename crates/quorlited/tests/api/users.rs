@@ -250,6 +250,32 @@ fn a_file_that_cannot_be_used_ends_the_start() {
 }
 
 #[tokio::test]
+async fn a_reader_neither_writes_by_a_transaction_nor_keeps_writers_from_theirs() {
+    let mut world = World::new();
+    let server = world.start("n1", USERS, &["-txn-max-open", "2"]).await;
+    let begin = async |user, mode| post(&server, user, "/db/transaction", &format!(r#"{{"mode":"{mode}"}}"#)).await;
+    let reading = begin("reader:r", "read").await.json();
+    assert_eq!(begin("reader:r", "read").await.status, 503);
+    let writing = begin("robo:hunter3", "write").await.json();
+    let reader = format!("Basic {}", STANDARD.encode("reader:r"));
+    let as_reader = async |target, token: &str, body| {
+        let headers = [("authorization", reader.as_str()), ("x-quorlite-transaction", token)];
+        server.send(Method::POST, target, &headers, body).await.status
+    };
+    let leaked = writing["transaction"].as_str().unwrap();
+    assert_eq!(as_reader("/db/query", leaked, r#"["SELECT 1"]"#).await, 401);
+    assert_eq!(as_reader("/db/transaction/commit", leaked, "").await, 401);
+    let last_index = async || server.get("/status?key=store.raft.last_log_index").await.body;
+    let before = last_index().await;
+    let mut invented = reading["transaction"].as_str().unwrap().to_owned();
+    invented.replace_range(16..32, "0123456789abcdef");
+    assert_eq!(as_reader("/db/transaction/rollback", &invented, "").await, 200);
+    assert_eq!(last_index().await, before);
+    let metrics = server.get("/metrics").await.body;
+    assert!(metrics.contains("quorlite_transactions_open 2"), "{metrics}");
+}
+
+#[tokio::test]
 async fn users_come_and_go_without_a_restart() {
     let mut world = World::new();
     let server = world.start("n1", USERS, &[]).await;
@@ -362,7 +388,7 @@ async fn a_user_queries_his_tables_and_what_is_done_is_noted() {
 }
 
 /// Runs a subcommand that prints one text.
-fn quorlited(word: &str, input: &str) -> String {
+pub fn quorlited(word: &str, input: &str) -> String {
     let mut child = Command::new(env!("CARGO_BIN_EXE_quorlited"))
         .arg(word)
         .stdin(Stdio::piped())
