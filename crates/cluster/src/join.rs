@@ -39,7 +39,7 @@ pub struct Attempts {
 }
 
 /// Joins a cluster. If this node is a member already, this updates its address. A node that is a cluster of its own
-/// goes on with its data.
+/// goes on with its data, and so does a member whose cluster works without the targets.
 ///
 /// # Errors
 ///
@@ -74,10 +74,28 @@ pub async fn join(
             tokio::time::sleep(attempts.interval).await;
         }
     }
+    if is_led_member(node) && !names_other_cluster(node, client, &attempts.targets).await {
+        warn!(
+            targets = attempts.targets.join(","),
+            "this node is a member and has a leader: it goes on, although it could not join through these addresses"
+        );
+        return Ok(());
+    }
     Err(Error::NotJoined {
         targets: attempts.targets.join(","),
         last: Box::new(last),
     })
+}
+
+/// Checks whether this node is a member at its present address, and knows a leader. Such a node needs no join.
+fn is_led_member(node: &Node) -> bool {
+    let me = node.peer();
+    node.leader().is_some() && node.members().iter().any(|member| member.peer == *me)
+}
+
+async fn names_other_cluster(node: &Node, client: &Client, targets: &[String]) -> bool {
+    let asked = targets.iter().map(|target| other_cluster(node, client, target));
+    join_all(asked).await.iter().any(Option::is_some)
 }
 
 /// Lets a node that is a cluster of its own go on, unless one of `targets` belongs to another cluster. Asks each of them once:

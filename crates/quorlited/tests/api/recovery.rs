@@ -141,3 +141,20 @@ async fn a_dead_voter_is_reaped_but_never_the_last_but_one() {
     assert!(reaped.contains(&1.into()), "{reaped:?}");
     assert_eq!(trio.nodes[0].get("/status?key=store.reap_timeout").await.json(), "4s");
 }
+
+#[tokio::test]
+async fn a_member_goes_on_although_the_node_that_it_has_joined_is_gone() {
+    let mut trio = Trio::form().await;
+    for place in [0, 2] {
+        trio.nodes[place].signal("KILL");
+        trio.nodes[place].exit().await;
+    }
+    let at = Addresses {
+        http: trio.nodes[2].http.clone(),
+        raft: trio.nodes[2].raft.clone(),
+    };
+    let back = Server::launch(&trio.dir(2), &at, &["-node-id", "n3", "-join", &trio.nodes[0].raft]);
+    back.until_logged("it goes on, although it could not join").await;
+    let written = back.say("/db/execute", r#"["CREATE TABLE t(a)"]"#).await;
+    assert!(!written.contains("error"), "{written}");
+}
