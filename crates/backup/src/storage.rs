@@ -29,6 +29,7 @@ use object_store::{
     RetryConfig,
 };
 use serde_json::{Value, json};
+use service::Broken;
 use service::read::Chunks;
 use store::node::backup::Revision;
 use tempfile::NamedTempFile;
@@ -221,12 +222,31 @@ impl Destination {
         got.map_err(Error::bucket(format!("read {}", self.text_of(name))))
     }
 
+    /// Copies the object called `name` as it is stored, and without its label. It has about `bytes`.
+    pub async fn copy(&self, name: &str, copy_name: &str, bytes: u64) -> Result<u64, Error> {
+        let chunks = self.download_encrypted(name).await?;
+        let what = format!("read {}", self.text_of(name));
+        let broken = move |failure| Broken(Error::bucket(what.clone())(failure).to_string());
+        let parcel = Parcel {
+            label: None,
+            body: Box::pin(chunks.map(move |chunk| chunk.map_err(&broken))),
+            bytes,
+            progress: &|_| (),
+        };
+        self.put_encrypted(copy_name, parcel).await
+    }
+
     /// Stores a backup in the place of the object that had its name, and returns its length. If this fails, or is
     /// dropped, the old object is still there.
     pub async fn put(&self, name: &str, mut parcel: Parcel<'_>) -> Result<u64, Error> {
         if let Some(key) = self.keys.first() {
             parcel.body = key.encrypt(parcel.body);
         }
+        self.put_encrypted(name, parcel).await
+    }
+
+    /// Stores an object as it is given.
+    async fn put_encrypted(&self, name: &str, parcel: Parcel<'_>) -> Result<u64, Error> {
         self.put_plain(name, parcel).await
     }
 

@@ -152,9 +152,12 @@ impl Uploader {
             count(&counters.uploader.num_uploads_skipped_id);
             return Ok(());
         }
-        let is_of_others = there.is_some_and(|label| !revision.is_of_same_cluster(&label.revision));
-        if is_known && is_of_others {
-            self.note_others();
+        let of_others = there.filter(|label| !revision.is_of_same_cluster(&label.revision));
+        let is_of_others = of_others.is_some();
+        match of_others {
+            Some(_) if is_known => self.note_others(),
+            Some(label) if !self.config.is_dated => self.put_aside(&label).await?,
+            Some(_) | None => {}
         }
         let made = self.make(stop, term).await;
         let uploader = &self.service.counters().uploader;
@@ -190,6 +193,19 @@ impl Uploader {
             }
         }
         None
+    }
+
+    /// Copies another cluster's backup, which this cluster's first one is about to replace. It may be the last copy of a cluster that
+    /// has lost all disks.
+    async fn put_aside(&self, label: &Label) -> Result<(), Error> {
+        let (destination, name) = (&self.config.destination, self.config.destination.name());
+        let aside = format!("{name}.replaced-{}", label.index);
+        match destination.copy(name, &aside, database_bytes(&self.service)).await {
+            Ok(_) => warn!(name = aside, "the backup of another cluster is kept under this name"),
+            Err(error) if error.is_absence() => {}
+            Err(error) => return Err(error),
+        }
+        Ok(())
     }
 
     fn note_others(&mut self) {

@@ -1,6 +1,8 @@
 //! Puts environment variables into the text of configuration files, so that no file needs keys and passwords in it.
 
 /// Replaces `$NAME` and `${NAME}` by variables of the environment, unset ones by nothing. Any other `$` stays, and `$$` becomes `$`.
+///
+/// Line breaks at the end of a value are left out: Kubernetes Secrets that were made by `echo` have one.
 pub fn expand(text: &str) -> String {
     replace(text, |name| std::env::var(name).unwrap_or_default())
 }
@@ -18,7 +20,7 @@ fn replace(text: &str, variable: impl Fn(&str) -> String) -> String {
             expanded.push('$');
             rest = after.strip_prefix('$').unwrap_or(after);
         } else {
-            expanded.push_str(&variable(name));
+            expanded.push_str(variable(name).trim_end_matches(['\r', '\n']));
             rest = behind;
         }
     }

@@ -17,3 +17,8 @@ fn names_are_replaced_and_other_dollars_stay() {
         assert_eq!(replace(text, |name| format!("<{name}>")), expected, "{text}");
     }
 }
+
+#[test]
+fn a_line_break_at_the_end_of_a_value_is_left_out() {
+    assert_eq!(replace(r#""$KEY""#, |_| "a b\r\n".to_owned()), r#""a b""#);
+}

@@ -145,3 +145,26 @@ async fn a_configuration_can_be_tried_and_a_wrong_one_ends_the_start() {
     }
     assert_eq!(run(&["backup", "check"]).0, Some(2));
 }
+
+#[tokio::test]
+async fn a_backup_keeps_its_free_pages_where_a_copy_would_not_fit() {
+    let (held, dir) = folder();
+    let node = Server::start(&dir, &[]).await;
+    node.say("/db/execute", r#"["CREATE TABLE t(a)"]"#).await;
+    let at = Addresses {
+        http: node.http.clone(),
+        raft: node.raft.clone(),
+    };
+    node.stop().await;
+    let bucket = TestBucket::start().await;
+    let path = configuration(&held, &bucket, r#""interval": "50ms", "vacuum": true,"#);
+    // Writes are refused, but files may still grow: they stop at half of the watermark.
+    let disk = rustix::fs::statvfs(&dir).unwrap();
+    let watermark = (disk.f_bavail * disk.f_frsize / 2 * 3).to_string();
+    let words = ["-auto-backup", path.to_str().unwrap(), "-disk-watermark", &watermark];
+    let node = Server::launch(&dir, &at, &words);
+    node.until_logged("the backup keeps its free pages").await;
+    until("no backup was made", || bucket.object("main.sqlite").is_some()).await;
+    let refused = node.get("/db/backup?vacuum").await;
+    assert!(refused.body.contains("make one without `vacuum`"), "{}", refused.body);
+}

@@ -272,3 +272,15 @@ async fn who_leads_no_more_puts_nothing_there() {
         assert_eq!(sent.get(1).is_some_and(Result::is_err), !leads);
     }
 }
+
+#[tokio::test(flavor = "multi_thread")]
+async fn the_first_backup_does_not_destroy_that_of_a_lost_cluster() {
+    let world = World::new().await;
+    world.bucket.put("db/main.sqlite", of_another_cluster());
+    world.write("CREATE TABLE migrations(v)").await;
+    let running = world.start("");
+    world.until(|| world.count("num_uploads_ok") == 1).await;
+    running.stop().await;
+    let kept = world.bucket.object("db/main.sqlite.replaced-7").unwrap();
+    assert_eq!(kept.bytes, of_another_cluster().bytes);
+}
