@@ -258,6 +258,7 @@ fn is_one_of(word: &str, known: &[&str]) -> bool {
 /// Returns whether `statement`, which begins or ends a transaction, is known to PostgreSQL and not to SQLite.
 pub fn is_foreign(statement: &str) -> bool {
     begins_with(statement, &["START", "ABORT"])
+        || words(statement).any(|word| is_one_of(word, &["WORK", "ISOLATION", "READ"]))
 }
 
 /// Returns the mode in which the API begins the transaction of the BEGIN `statement`.
@@ -306,6 +307,13 @@ pub fn changes_schema(statement: &str) -> bool {
 pub fn may_only_read(text: &str) -> bool {
     const QUERIES: [&str; 5] = ["SELECT", "WITH", "VALUES", "EXPLAIN", "PRAGMA"];
     split(text).0.iter().all(|statement| begins_with(statement, &QUERIES))
+}
+
+/// Returns whether `statement` is a query, and not one that begins with `WITH` and writes.
+pub fn only_reads(statement: &str) -> bool {
+    let changes = |word| is_one_of(word, &["INTO", "UPDATE", "DELETE"]);
+    let is_setting = begins_with(statement, &["PRAGMA"]) && words(statement).any(|word| word == "=");
+    may_only_read(statement) && !is_setting && !(begins_with(statement, &["WITH"]) && words(statement).any(changes))
 }
 
 /// Returns whether the last statement of `text` before its COMMIT can change rows. For other statements the server

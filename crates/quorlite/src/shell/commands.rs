@@ -514,7 +514,13 @@ fn follow(session: &mut Session, query: &str) -> Result<(), Failure> {
             Err(Failure::Interrupted) => return Err(Failure::Interrupted),
             // rqlite has no live queries, and some queries cannot be one.
             Err(_) if shown.is_none() => return repeat(session, query, WATCH_INTERVAL),
-            Err(failure) => return Err(failure),
+            Err(failure @ (Failure::Request(_) | Failure::Unauthorized)) => return Err(failure),
+            // The node has gone. The next request finds it again, or another one.
+            Err(_) => {
+                session.say_error("The node does not answer: trying again.")?;
+                session.client.pause(WATCH_INTERVAL)?;
+                continue;
+            }
         }
         show_watched(session, query, "Whenever it changes")?;
     }

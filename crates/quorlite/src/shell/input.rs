@@ -472,7 +472,7 @@ fn piped(session: &mut Session, lines: &mut Lines) -> Result<(), Failure> {
 pub fn run_file(session: &mut Session, mut lines: Lines) -> Result<(), Failure> {
     while let Some(line) = lines.next()? {
         let is_blank = line.trim().is_empty() || line.trim_start().starts_with("--");
-        if !lines.is_within() && line.starts_with('.') {
+        if !lines.is_within() && line.starts_with(['.', '\\']) {
             session.run(&line);
         } else if !is_blank || lines.is_within() {
             run_line(session, &mut lines, &line)?;
@@ -485,6 +485,9 @@ pub fn run_file(session: &mut Session, mut lines: Lines) -> Result<(), Failure> 
 fn run_line(session: &mut Session, lines: &mut Lines, line: &str) -> Result<(), Failure> {
     let has_semicolons = session.source != Source::Pipe || session.transaction.has_semicolons();
     let text = lines.complete(line, has_semicolons);
+    if !lines.is_within() {
+        transaction::skip(session, &std::mem::take(&mut lines.skipped));
+    }
     match text.and_then(|text| session.sql(&text.unwrap_or_default())) {
         Err(failure @ (Failure::Interrupted | Failure::Output(_))) => Err(failure),
         Err(failure) => {
@@ -529,8 +532,11 @@ pub struct Lines {
     ahead: VecDeque<String>,
     /// The [`sql::stub`] of a statement that goes on.
     started: String,
+    /// The lines so far of that statement, which does not run.
+    skipped: String,
     /// The lines so far of a statement that a semicolon will end.
     statement: String,
+    /// Whether the first line was read.
     has_begun: bool,
 }
 
@@ -542,6 +548,7 @@ impl Lines {
             path: path.into(),
             ahead: VecDeque::new(),
             started: String::new(),
+            skipped: String::new(),
             statement: String::new(),
             has_begun: false,
         }
@@ -580,7 +587,11 @@ impl Lines {
             self.statement.push('\n');
             return Ok(None);
         }
-        match self.judge(line)? {
+        let verdict = self.judge(line)?;
+        if verdict != Verdict::Whole {
+            self.skipped.extend([line, "\n"]);
+        }
+        match verdict {
             Verdict::Whole => Ok(Some(line.to_owned())),
             Verdict::Start => Err(unfinished()),
             Verdict::Rest => Ok(None),

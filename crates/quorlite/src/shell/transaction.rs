@@ -182,7 +182,7 @@ impl OpenTransaction {
                 self.bytes = self.statements.iter().map(String::len).sum();
             }
             _ if self.error.is_some() => {}
-            _ if self.is_read_only && !sql::may_only_read(statement) => {
+            _ if self.is_read_only && !sql::only_reads(statement) => {
                 return Err(Failure::Usage("attempt to write a readonly database".to_owned()));
             }
             _ => {
@@ -217,9 +217,7 @@ pub fn run(session: &mut Session, text: &str) -> Result<(), Failure> {
     }
     let is_typed = session.source == Source::Keys && !session.is_reading;
     if is_typed || matches!(session.transaction.state, State::Open(_) | State::Lost) {
-        return statements
-            .into_iter()
-            .try_for_each(|statement| run_typed(session, statement));
+        return run_each_typed(session, &statements);
     }
     for statement in statements {
         match step(session, statement, has_ended) {
@@ -231,11 +229,30 @@ pub fn run(session: &mut Session, text: &str) -> Result<(), Failure> {
     Ok(())
 }
 
-/// Runs a typed statement: in the transaction on the server, if one is open. A failure stops those behind it.
+/// Runs statements that were typed or pasted together, up to the first that fails: a COMMIT behind it would commit the others.
+fn run_each_typed(session: &mut Session, statements: &[&str]) -> Result<(), Failure> {
+    for (place, statement) in statements.iter().enumerate() {
+        let had_failed = std::mem::take(&mut session.has_failed);
+        let outcome = run_typed(session, statement);
+        let has_failed = outcome.is_err() || session.has_failed;
+        session.has_failed |= had_failed;
+        if has_failed && place + 1 < statements.len() {
+            session.say_error("The statements behind the one that failed were not run.")?;
+        }
+        if has_failed {
+            return outcome;
+        }
+    }
+    Ok(())
+}
+
+/// Runs a typed statement: in the transaction on the server, if one is open.
 fn run_typed(session: &mut Session, statement: &str) -> Result<(), Failure> {
     let control = sql::control(statement);
     if matches!(session.transaction.state, State::Lost) {
         return match control {
+            // Only the user can end what was typed.
+            _ if session.is_reading => Err(Failure::Usage(LOST.to_owned())),
             Some(Control::Rollback) => {
                 session.transaction.state = State::None;
                 Ok(())
@@ -269,6 +286,11 @@ fn run_typed(session: &mut Session, statement: &str) -> Result<(), Failure> {
         };
     };
     match control {
+        Some(Control::Begin) if session.is_reading => {
+            // The COMMIT of the file would commit what was typed.
+            lose(session);
+            Err(Failure::Usage(format!("{NESTED}: the open one was rolled back")))
+        }
         Some(Control::Begin) => Err(Failure::Usage(NESTED.to_owned())),
         Some(Control::Commit) => commit_open(session),
         Some(Control::Release(name)) if open.is_savepoint && open.place(name) == Some(0) => commit_open(session),
@@ -329,14 +351,15 @@ fn run_within(session: &mut Session, statement: &str, control: Option<Control<'_
         }
         // The server has ended the transaction, and says why.
         Err(Failure::Status { status, body }) if status == StatusCode::CONFLICT => {
-            session.transaction.state = State::Lost;
-            Err(Failure::Request(error_in(
-                &serde_json::from_str(&body).unwrap_or_default(),
-            )))
+            let answer: serde_json::Value = serde_json::from_str(&body).unwrap_or_default();
+            session.transaction.state = match answer["code"] == "transaction_committed" {
+                true => State::None,
+                false => State::Lost,
+            };
+            Err(Failure::Request(error_in(&answer)))
         }
         Err(failure @ (Failure::Interrupted | Failure::Lost(_) | Failure::Timeout(_))) => {
-            abandon(session);
-            session.transaction.state = State::Lost;
+            lose(session);
             session.say_error("The transaction was rolled back, since this statement had no answer.")?;
             Err(failure)
         }
@@ -396,15 +419,32 @@ fn rollback_open(session: &mut Session) -> Result<(), Failure> {
     }
 }
 
-/// Rolls back the transaction that is open on the server, if there is one.
+/// Rolls back the transaction that is open on the server, and refuses statements until the user ends it.
+fn lose(session: &mut Session) {
+    let request = Request::post("db/transaction/rollback", None)
+        .within(Limit::Brief)
+        .part_of(session.transaction.token());
+    // Without an answer the server rolls it back later: nothing takes effect without a COMMIT.
+    let _ = session.client.send(&request);
+    session.transaction.state = State::Lost;
+}
+
+/// Ends the session: rolls back the transaction that is open on the server, if there is one.
 pub fn abandon(session: &mut Session) {
     if session.transaction.token().is_some() {
-        let request = Request::post("db/transaction/rollback", None)
-            .within(Limit::Brief)
-            .part_of(session.transaction.token());
-        // Without an answer the server rolls it back later: nothing takes effect without a COMMIT.
-        let _ = session.client.send(&request);
-        session.transaction.state = State::None;
+        lose(session);
+        // The terminal may be gone.
+        let _ = session.say_error("The open transaction was rolled back.");
+    }
+}
+
+/// Takes note of lines of a script that are not run. If they begin a transaction, nothing runs until it ends.
+pub fn skip(session: &mut Session, text: &str) {
+    let begins = |statement: &&str| matches!(sql::control(statement), Some(Control::Begin | Control::InvalidBegin));
+    if matches!(session.transaction.state, State::None) && sql::split(text).0.last().is_some_and(begins) {
+        let mut open = OpenTransaction::default();
+        open.fail("its BEGIN takes several lines");
+        session.transaction.state = State::Collecting(open);
     }
 }
 
@@ -459,7 +499,7 @@ fn is_whole(statements: &[&str]) -> bool {
     for statement in statements {
         match sql::control(statement) {
             Some(Control::Begin) if !matches!(sql::transaction_mode(statement), "deferred" | "write") => return false,
-            Some(Control::Begin | Control::Rollback) if sql::is_foreign(statement) => return false,
+            Some(_) if sql::is_foreign(statement) => return false,
             Some(Control::Begin) => is_open = true,
             Some(Control::Commit | Control::Rollback) => is_open = false,
             Some(_) => return false,

@@ -389,6 +389,20 @@ fn nothing_runs_behind_a_begin_that_has_failed() {
 }
 
 #[test]
+fn only_the_user_commits_a_typed_transaction() {
+    let node = node_with_pets();
+    let file = node.write("migration.sql", "BEGIN;\nCOMMIT;\nDELETE FROM pet;\n");
+    let mut terminal = Terminal::open(&node, 200, &[]);
+    terminal.run("BEGIN; DELETE FROM pet WHERE id = 1;", "1 row affected");
+    terminal.run(&format!(".read {file}"), "was rolled back");
+    terminal.run("ROLLBACK; SELECT count(*) AS pets FROM pet;", "2 │");
+    let pasted = "BEGIN; SAVEPOINT s; DELETE FROM pet WHERE id = 1; INSERT INTO pet(id) VALUES(2); COMMIT;";
+    terminal.run(pasted, "were not run");
+    terminal.end();
+    assert_eq!(node.execute("SELECT count(*) AS pets FROM pet"), "pets\n2\n");
+}
+
+#[test]
 fn a_typed_transaction_takes_effect_at_its_commit() {
     const COUNT: &str = "SELECT count(*) AS pets FROM pet;";
     let node = node_with_pets();

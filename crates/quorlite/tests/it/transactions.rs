@@ -62,6 +62,34 @@ fn nothing_runs_behind_a_mistyped_begin() {
 }
 
 #[test]
+fn nothing_runs_behind_a_begin_that_is_part_of_something_else() {
+    let node = node_with_accounts();
+    for begin in ["BEGIN\nTRANSACTION;", "/* all\nor nothing */ BEGIN;"] {
+        let (_, said) = piped(&node, &format!("{begin}\n{MOVE}ROLLBACK;\n"));
+        assert_eq!(balances(&node), "100,0", "{begin}: {said}");
+    }
+    let file = node.write("psql.sql", format!("\\set ON_ERROR_STOP on\nBEGIN;\n{MOVE}ROLLBACK;\n"));
+    let (_, said) = piped(&node, &format!(".read {file}\n"));
+    assert_eq!(balances(&node), "100,0", "{said}");
+}
+
+#[test]
+fn the_words_of_postgresql_mean_the_same() {
+    let node = node_with_accounts();
+    let (code, said) = piped(
+        &node,
+        "BEGIN READ ONLY;\nWITH x AS (SELECT 1) DELETE FROM account;\nCOMMIT;\n",
+    );
+    assert_eq!((code, balances(&node).as_str()), (1, "100,0"), "{said}");
+    let line = MOVE.replace('\n', " ");
+    let (code, said) = piped(
+        &node,
+        &format!("BEGIN ISOLATION LEVEL SERIALIZABLE; {line}COMMIT WORK;\n"),
+    );
+    assert_eq!((code, balances(&node).as_str()), (0, "30,70"), "{said}");
+}
+
+#[test]
 fn commit_runs_all_or_nothing() {
     let node = node_with_accounts();
     for (begin, commit) in [("BEGIN;", "COMMIT;"), ("BEGIN CONCURRENT", "END")] {

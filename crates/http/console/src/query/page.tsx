@@ -10,7 +10,7 @@ import { lasting } from "../format";
 import type { Editor } from "./editor";
 import { bind, fields, kind } from "./parameters";
 import { Results } from "./result";
-import { end, results, runAll, running, type Settings, transaction } from "./run";
+import { end, LOST, results, runAll, running, type Settings, transaction } from "./run";
 import { at, isRead, type Part, split } from "./statements";
 
 const HISTORY_MAX = 100;
@@ -317,7 +317,7 @@ export function Query() {
         )}
         {transaction.value && (
           <>
-            <span>A transaction is open.</span>
+            <span>{transaction.value === LOST ? "The transaction has failed, and nothing of it was written." : "A transaction is open."}</span>
             <button disabled={running.value !== null} onClick={() => end("COMMIT")}>
               Commit
             </button>

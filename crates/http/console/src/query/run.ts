@@ -51,6 +51,9 @@ export const message = signal<{ text: string; again?: () => void } | null>(null)
 /** The token of the open transaction, in which every statement runs. */
 export const transaction = signal<string | null>(null);
 
+/** Stands for the token after a BEGIN or a transaction has failed: what follows belongs to it, and must not run by itself. */
+export const LOST = "lost";
+
 const inTransaction = (): Record<string, string> => ({ "x-quorlite-transaction": transaction.value ?? "" });
 
 // Nobody could end it any more, and others would wait for it.
@@ -179,7 +182,8 @@ function staysOpen(all: Result[]): boolean {
 async function control(part: Part, signal?: AbortSignal): Promise<void> {
   const request = { method: "POST" as const, headers: inTransaction(), signal };
   if (part.verb === "BEGIN") {
-    if (transaction.value) throw new Error("cannot start a transaction within a transaction");
+    if (transaction.value && transaction.value !== LOST) throw new Error("cannot start a transaction within a transaction");
+    transaction.value = LOST;
     const mode = Object.keys(MODES).find((word) => part.words.has(word)) ?? "";
     const body = JSON.stringify({ mode: MODES[mode] ?? "deferred" });
     const begun = await json<{ transaction?: string; error?: string }>("/db/transaction", { method: "POST", body, signal });
@@ -188,6 +192,11 @@ async function control(part: Part, signal?: AbortSignal): Promise<void> {
     return;
   }
   if (!transaction.value) throw new Error(`cannot ${part.verb === "ROLLBACK" ? "rollback" : "commit"} - no transaction is active`);
+  if (transaction.value === LOST) {
+    transaction.value = null;
+    if (part.verb === "ROLLBACK") return;
+    throw new Error("nothing was committed: the transaction had failed before");
+  }
   const ended = await json<{ error?: string }>(`/db/transaction/${part.verb === "ROLLBACK" ? "rollback" : "commit"}`, request);
   // The transaction is still open: a foreign key is violated, or the outcome is to be asked for again.
   if (ended.error) throw new Error(ended.error);
@@ -202,6 +211,8 @@ async function runWithin(all: Result[], settings: Settings, signal: AbortSignal)
       if (result.part.verb === "BEGIN" || isEnd(result.part)) {
         await control(result.part, signal);
         finish([result], { results: [{}], servedBy: null, index: 0, isCut: false }, began);
+      } else if (transaction.value === LOST) {
+        throw new Error("Not run: the transaction has failed. Roll it back, and begin again.");
       } else {
         const path = `${transaction.value ? "/db/request" : "/db/execute"}${parameters(settings)}`;
         const headers = transaction.value ? inTransaction() : {};
@@ -210,10 +221,9 @@ async function runWithin(all: Result[], settings: Settings, signal: AbortSignal)
     } catch (error) {
       // Its node has ended the transaction, or does so since nobody waits for the answer.
       const isOver = (error instanceof Refused && error.status === 409) || signal.aborted;
-      if (isOver && transaction.value) {
-        transaction.value = null;
-        message.value = { text: "The transaction is over. Nothing of it was written." };
-      }
+      // A COMMIT that was cut off may have taken effect: it can be sent again.
+      const isEnding = isEnd(result.part);
+      if (isOver && transaction.value && !(isEnding && signal.aborted)) transaction.value = isEnding ? null : LOST;
       fail([result], error instanceof Refused && error.status === 409 ? new Error(JSON.parse(error.message).error) : error, signal);
     }
     if (result.error) return fail(all.slice(place + 1), new Error("Not run, since a statement before it failed."), signal);

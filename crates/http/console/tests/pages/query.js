@@ -112,6 +112,18 @@ export const query = {
     }
     await page.getByText("A transaction is open.").waitFor({ state: "detached" });
     assert.equal(await outside(), 3);
+    // What follows a transaction that has failed does not run by itself.
+    await write(page, "BEGIN;\nSELECT n FROM stock;");
+    await page.keyboard.press("Control+Shift+Enter");
+    await page.getByText("1 row in").waitFor();
+    await world.execute(page.url().split("/console")[0], "UPDATE stock SET n = 7");
+    for (const answer of ["database is locked", "Not run: the transaction has failed."]) {
+      await write(page, "UPDATE stock SET n = 0");
+      await run(page);
+      await page.getByText(answer).waitFor();
+    }
+    assert.equal(await outside(), 7);
+    await page.getByRole("button", { name: "Roll back" }).click();
     // A page that is left leaves no transaction behind.
     await write(page, "BEGIN IMMEDIATE");
     await run(page);

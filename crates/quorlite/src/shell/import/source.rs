@@ -259,7 +259,7 @@ impl Format {
     ///
     /// # Errors
     ///
-    /// The file cannot be read.
+    /// The file cannot be read, or does not tell its separator.
     fn of(file: &mut File, is_tsv: bool) -> io::Result<Format> {
         if is_tsv {
             return Ok(Format {
@@ -272,7 +272,7 @@ impl Format {
         let is_whole = file.take(HEAD_BYTES).read_to_end(&mut head)? < HEAD_BYTES as usize;
         let (separator, preamble) = match named_separator(&head) {
             Some((separator, length)) => (separator, length as u64),
-            None => (separator(&head, is_whole), 0),
+            None => (separator(&head, is_whole)?, 0),
         };
         Ok(Format {
             separator,
@@ -310,15 +310,21 @@ fn named_separator(head: &[u8]) -> Option<(u8, usize)> {
 }
 
 /// Returns the separator that divides all lines of `head` into equally many cells, more than one.
-fn separator(head: &[u8], is_whole: bool) -> u8 {
-    let mut best = (b',', 0);
-    for separator in SEPARATORS {
-        let cells = cells(head, separator, is_whole).unwrap_or(0);
-        if cells > best.1 {
-            best = (separator, cells);
-        }
+///
+/// # Errors
+///
+/// Two separators do so equally well.
+fn separator(head: &[u8], is_whole: bool) -> io::Result<u8> {
+    let mut ranked = SEPARATORS.map(|separator| (cells(head, separator, is_whole).unwrap_or(0), separator));
+    ranked.sort_by_key(|(cells, _)| std::cmp::Reverse(*cells));
+    let [(cells, best), (next_cells, next), _] = ranked;
+    if cells > 0 && cells == next_cells {
+        let (best, next) = (best.escape_ascii(), next.escape_ascii());
+        return Err(io::Error::other(format!(
+            "both '{best}' and '{next}' could separate its cells: say which in a first line, such as sep={next}"
+        )));
     }
-    best.0
+    Ok(best)
 }
 
 /// Counts the cells that `separator` makes, if their number is the same in all lines. In a sentence a blank follows the

@@ -109,6 +109,9 @@ fn spreadsheets_separate_cells_otherwise() {
     assert_eq!(json(".csv", text, None)[1], names);
     let error = scan(".csv", "sep=;\na;b\n1;2\n3\n", None).unwrap_err().to_string();
     assert!(error.contains("line 4: 1 cells"), "{error}");
+    let either = "Name;Preis,EUR\nApfel;1,5\nBirne;2,25\n";
+    let error = scan(".csv", either, None).unwrap_err().to_string();
+    assert!(error.contains("such as sep=;"), "{error}");
 }
 
 #[test]
