@@ -108,15 +108,18 @@ func transaction(url string, work func(func(...any) (result, error)) error) erro
 func main() {
 	giver, taker := os.Args[1], os.Args[2]
 	amount, err := strconv.ParseFloat(os.Args[3], 64)
+	var left float64
 	if err == nil {
 		err = transaction(os.Args[4], func(execute func(...any) (result, error)) error {
 			read, err := execute("SELECT balance FROM account WHERE id = ?", giver)
 			if err != nil {
 				return err
 			}
-			if balance := read.Values[0][0].(float64); balance < amount {
+			balance := read.Values[0][0].(float64)
+			if balance < amount {
 				return fmt.Errorf("account %s has only %v", giver, balance)
 			}
+			left = balance - amount
 			if _, err = execute("UPDATE account SET balance = balance - ? WHERE id = ?", amount, giver); err != nil {
 				return err
 			}
@@ -128,4 +131,5 @@ func main() {
 		fmt.Fprintln(os.Stderr, err)
 		os.Exit(1)
 	}
+	fmt.Println("left:", left)
 }

@@ -135,8 +135,9 @@ fn warning(me: &Member, members: &[Member]) -> String {
 Writes that this node had not received are lost, acknowledged ones too. It was behind if it was slow or down when the
 others were still at work: of several nodes that are left, choose the one with the highest last entry (quorlited check).
 
-The others are refused when they come back with their data. Keep those data until you know that nothing in them is missing
-here. Then let the nodes join this one with new data directories.
+Make sure that the others cannot start again: this node refuses them, but a majority of them would go on as the old cluster,
+and take writes. Keep their data until you know that nothing in them is missing here.
+Then let the nodes join this one with new data directories.
 If a majority of the voters can still be started, start it instead: nothing is lost then.
 ",
     );
