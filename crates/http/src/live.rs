@@ -35,6 +35,10 @@ mod tests;
 /// Minimum time between two runs of a query. Writes meanwhile are in the result of the next run.
 const RUN_INTERVAL: Duration = Duration::from_millis(20);
 
+/// Time that one message to one subscriber stands for: a node sends 10,000 a second at most. With many subscribers the queries run
+/// less often, each message has more changes, and the processors stay free for writes.
+const MESSAGE_TIME: Duration = Duration::from_micros(100);
+
 /// Interval at which a query without changes looks whether anybody still watches it.
 const IDLE_INTERVAL: Duration = Duration::from_secs(1);
 
@@ -55,7 +59,23 @@ const ROOTS: &str = "SELECT rootpage, tbl_name FROM sqlite_schema WHERE rootpage
 
 /// The live queries of a node, by what makes their results equal.
 #[derive(Default)]
-pub struct LiveQueries(Mutex<HashMap<String, Weak<LiveQuery>>>);
+pub struct LiveQueries {
+    by_name: Mutex<HashMap<String, Weak<LiveQuery>>>,
+    pace: Arc<MessagePace>,
+}
+
+/// The time until which the messages of all live queries so far have used up their [`MESSAGE_TIME`].
+#[derive(Default)]
+struct MessagePace(Mutex<Option<Instant>>);
+
+impl MessagePace {
+    /// Counts `count` messages that are sent at `now`. Returns the time before which their query must not run again.
+    fn spend(&self, count: usize, now: Instant) -> Instant {
+        let mut until = self.0.lock().unwrap_or_else(PoisonError::into_inner);
+        let from = until.map_or(now, |until| until.max(now));
+        *until.insert(from + MESSAGE_TIME * u32::try_from(count).unwrap_or(u32::MAX))
+    }
+}
 
 /// A query that clients watch.
 struct LiveQuery {
@@ -120,12 +140,16 @@ impl Subscription {
         // Debug texts of equal statements are equal.
         let name = format!("{statement:?} {key} {tables:?}");
         let live_query = {
-            let mut live_queries = state.live_queries.0.lock().unwrap_or_else(PoisonError::into_inner);
+            let mut live_queries = state
+                .live_queries
+                .by_name
+                .lock()
+                .unwrap_or_else(PoisonError::into_inner);
             live_queries.retain(|_, live_query| live_query.strong_count() > 0);
             match live_queries.get(&name).and_then(Weak::upgrade) {
                 Some(live_query) => live_query,
                 None => {
-                    let live_query = start(service, caller, statement.clone(), key)?;
+                    let live_query = start(state, caller, statement.clone(), key)?;
                     live_queries.insert(name, Arc::downgrade(&live_query));
                     live_query
                 }
@@ -210,7 +234,8 @@ async fn confirmed_index(service: &Service, caller: &Caller, read: &Sql) -> Resu
 }
 
 /// Starts to run a query whenever its tables change, until nobody watches it.
-fn start(service: &Service, caller: &Caller, statement: Statement, key: &str) -> Result<Arc<LiveQuery>, Error> {
+fn start(state: &ApiState, caller: &Caller, statement: Statement, key: &str) -> Result<Arc<LiveQuery>, Error> {
+    let service = &state.service;
     let (version_sender, versions) = watch::channel(Arc::new(Version {
         number: 0,
         result: Ok(ResultSet::default()),
@@ -231,6 +256,8 @@ fn start(service: &Service, caller: &Caller, statement: Statement, key: &str) ->
         versions: version_sender,
         checked: checked_sender,
         ran_after: 0,
+        pace: Arc::clone(&state.live_queries.pace),
+        next_run: Instant::now(),
     };
     tokio::spawn(runner.run(Arc::downgrade(&live_query)));
     Ok(live_query)
@@ -249,13 +276,15 @@ struct Runner {
     checked: watch::Sender<u64>,
     /// The last entry that was applied before the last run.
     ran_after: u64,
+    pace: Arc<MessagePace>,
+    /// The earliest time of the next run.
+    next_run: Instant,
 }
 
 impl Runner {
     async fn run(mut self, live_query: Weak<LiveQuery>) {
         let mut is_changed = true;
         while live_query.strong_count() > 0 {
-            let began = Instant::now();
             if is_changed && !self.run_once().await {
                 tokio::time::sleep(RETRY_PAUSE).await;
                 continue;
@@ -265,7 +294,7 @@ impl Runner {
                 before != *checked
             });
             if is_changed {
-                tokio::time::sleep_until(began + RUN_INTERVAL).await;
+                tokio::time::sleep_until(self.next_run).await;
             }
             // Some writes change no row: those of a vector in place, and `PRAGMA user_version`.
             let may_be_silent = tokio::select! {
@@ -315,6 +344,7 @@ impl Runner {
     async fn run_once(&mut self) -> bool {
         let applied = self.applied();
         self.ran_after = applied;
+        self.next_run = Instant::now() + RUN_INTERVAL;
         if self.tables.is_none() {
             self.tables = self.find_tables().await;
         }
@@ -342,6 +372,8 @@ impl Runner {
                 result,
                 change,
             }));
+            let paced = self.pace.spend(self.versions.receiver_count(), Instant::now());
+            self.next_run = self.next_run.max(paced);
         }
         self.checked.send_if_modified(|checked| {
             let before = std::mem::replace(checked, shown.max(*checked).max(1));

@@ -4,7 +4,7 @@ use std::time::Duration;
 
 use command::rows::{CellRef, Columns, End, RowSink};
 
-use super::{ResultLines, ResultSet, change_message, parse, whole_message};
+use super::{MessagePace, ResultLines, ResultSet, change_message, parse, whole_message};
 
 fn result(key: &str, rows: &[(i64, &str)]) -> Result<ResultSet, String> {
     let mut lines = ResultLines::new(key);
@@ -51,4 +51,14 @@ fn a_query_that_fails_says_so_once() {
     assert!(change_message(&gone, &gone).is_empty());
     let again = change_message(&gone, &result("", &[(1, "a")]));
     assert_eq!(again, whole_message(&result("", &[(1, "a")])));
+}
+
+#[test]
+fn all_queries_together_keep_to_one_rate_of_messages() {
+    let (pace, now) = (MessagePace::default(), tokio::time::Instant::now());
+    let ms = Duration::from_millis;
+    assert_eq!(pace.spend(500, now), now + ms(50));
+    assert_eq!(pace.spend(500, now), now + ms(100));
+    // Nothing is saved up while no message is sent.
+    assert_eq!(pace.spend(10, now + ms(900)), now + ms(901));
 }

@@ -9,6 +9,7 @@ use std::time::Duration;
 use command::entry::{Action, Command, Skip};
 use command::request::WriteReply;
 use net::BoxFuture;
+use tokio::time::Instant;
 use tracing::warn;
 
 use crate::error::{Error, chain};
@@ -17,8 +18,11 @@ use crate::node::{Inner, Node};
 use crate::raft::control;
 use crate::raft::proposal::Proposal;
 
-/// Maximum time until an overdue entry is skipped, and pause before that is tried again.
+/// Maximum time until an overdue entry is skipped, and interval of the warnings while it is not.
 const SKIP_TIMEOUT: Duration = Duration::from_secs(10);
+
+/// Pause before the skip of an overdue entry is tried again.
+const SKIP_PAUSE: Duration = Duration::from_millis(500);
 
 const APPLIED: &str = "has been applied already";
 const MAY_ANSWER: &str = "may have acknowledged it before its last start, or be about to";
@@ -120,19 +124,22 @@ impl Node {
 /// The budget of steps bounds no time: a step may work on a value of 64 MiB, or on a virtual table. So the leader decides by the
 /// clock, and the log carries its decision to all nodes (D13). An entry that may have taken effect runs on undisturbed.
 pub(crate) async fn skip_overdue(inner: Arc<Inner>, index: u64) {
-    let node = Node { inner };
-    match node.skip(index, SkipCheck::Unacknowledged, SKIP_TIMEOUT).await {
-        Ok(_) => warn!(
-            index,
-            "a write took too long, or more memory than there is: it was skipped"
-        ),
-        Err(error) => {
-            warn!(
+    let (node, began) = (Node { inner }, Instant::now());
+    while node.inner.skips.overdue() == Some(index) && node.leads() {
+        let Err(error) = node.skip(index, SkipCheck::Unacknowledged, SKIP_TIMEOUT).await else {
+            return warn!(
+                index,
+                "a write took too long, or more memory than there is: it was skipped"
+            );
+        };
+        // Most reasons pass soon: a voter is slow to answer, or this leader is new.
+        tokio::time::sleep(SKIP_PAUSE).await;
+        if began.elapsed() >= SKIP_TIMEOUT {
+            return warn!(
                 index,
                 error = chain(&error),
                 "a write holds up all others, and was not skipped"
             );
-            tokio::time::sleep(SKIP_TIMEOUT).await;
         }
     }
 }
