@@ -15,7 +15,7 @@ use std::time::Duration;
 
 use command::changes::{Change, ChangeGroup, ChangeKind};
 use command::entry::SettingsChange;
-use command::request::{Cell, Statement, Value};
+use command::request::{Cell, Kind, OutcomeKind, Statement, Value};
 use mutation::Mutation;
 use store::Node;
 use store::apply::changes::Kept;
@@ -39,6 +39,15 @@ const UNCAPTURED_ONE_IN: u64 = 40;
 
 /// Maximum time for the entry that switches it.
 const SWITCH_MAX: Duration = Duration::from_secs(2);
+
+/// Fills a table that [`DELETE_STEPS`] can empty at once, and not row by row as SQLite does while changes are captured.
+const FILL: [&str; 2] = [
+    "CREATE TABLE IF NOT EXISTS emptied(a INTEGER PRIMARY KEY)",
+    "WITH n(i) AS (SELECT 1 UNION ALL SELECT i+1 FROM n WHERE i<3000) INSERT OR IGNORE INTO emptied SELECT i FROM n",
+];
+
+/// The budget of the DELETE.
+const DELETE_STEPS: u64 = 4096;
 
 /// Rows as text, by table, each with its number.
 type Rows = BTreeMap<(String, String), u64>;
@@ -124,6 +133,27 @@ impl Consumer {
             };
             // It is tried again.
             let _ = leader.node.change_settings(change, SWITCH_MAX).await;
+            self.delete_near_budget(&leader.node).await;
+        }
+    }
+
+    /// Empties a table, which succeeds only while no changes are captured. Replicas differ unless all switch at the same entry.
+    async fn delete_near_budget(&self, leader: &Node) {
+        let fill = leader.stamp(FILL.map(Statement::new).to_vec(), Kind::Execute, true);
+        if leader.write(fill, SWITCH_MAX).await.is_err() {
+            return;
+        }
+        let mut delete = leader.stamp(vec![Statement::new("DELETE FROM emptied")], Kind::Execute, true);
+        delete.steps_max = DELETE_STEPS;
+        let Ok(reply) = leader.write(delete, SWITCH_MAX).await else {
+            return;
+        };
+        match reply.outcomes.first().and_then(|outcome| outcome.kind.as_ref()) {
+            Some(OutcomeKind::Changes(_)) => self.world.counts.add("deletes within their budget"),
+            Some(OutcomeKind::Error(text)) if text == "execute timeout" => {
+                self.world.counts.add("deletes beyond their budget")
+            }
+            _ => {}
         }
     }
 

@@ -28,6 +28,8 @@ const EXPECTED: &[&str] = &[
     "clock drift",
     "clock jump",
     "coup",
+    "deletes beyond their budget",
+    "deletes within their budget",
     "disk error",
     "divergence",
     "exotic requests",

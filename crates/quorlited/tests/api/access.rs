@@ -37,7 +37,7 @@ async fn a_page_of_another_site_cannot_write() {
 }
 
 /// Sends a GET with these headers and no others, and returns the whole answer.
-fn ask(server: &Server, target: &str, headers: &str) -> String {
+pub fn ask(server: &Server, target: &str, headers: &str) -> String {
     let mut socket = TcpStream::connect(&server.http).unwrap();
     let request = format!("GET {target} HTTP/1.1\r\n{headers}\r\nConnection: close\r\n\r\n");
     socket.write_all(request.as_bytes()).unwrap();

@@ -1,13 +1,17 @@
-//! Hostile SQL against nodes with 1 GiB of memory, one and three: they answer it, go on, and start again after `kill -9`.
+//! Hostile SQL and connections against nodes with 1 GiB of memory, one and three: they answer, go on, and start again after `kill -9`.
 
 use std::fs;
+use std::io::Write as _;
+use std::net::TcpStream;
 use std::path::{Path, PathBuf};
 
 use hyper::Method;
 use serde_json::json;
 
+use crate::access::ask;
 use crate::cluster::assert_same_content;
 use crate::server::{Addresses, Server, folder};
+use crate::strangers::assert_only_joins;
 
 /// The memory of the smallest node that takes every write.
 const MEMORY_BYTES: &str = "1073741824";
@@ -91,6 +95,23 @@ async fn attack_memory(node: &Server) {
     }
 }
 
+/// Sends what other web sites and strangers can. Returns the connections that say nothing, or never end their request.
+async fn attack_ports(node: &Server) -> Vec<TcpStream> {
+    let image = format!("Host: {}\r\nSec-Fetch-Site: cross-site", node.http);
+    for headers in [&image, "Host: other.example\r\nAccept-Language: en"] {
+        let refused = ask(node, "/db/query?q=SELECT+1", headers);
+        assert!(refused.starts_with("HTTP/1.1 403"), "{refused}");
+    }
+    assert_only_joins(node).await;
+    let mut held = Vec::new();
+    for _ in 0..50 {
+        let mut endless = TcpStream::connect(&node.http).unwrap();
+        endless.write_all(b"GET /readyz HTTP/1.1\r\nHost: ").unwrap();
+        held.extend([endless, TcpStream::connect(&node.raft).unwrap()]);
+    }
+    held
+}
+
 /// Sends what once ended nodes, and checks that others can write after each.
 async fn attack(nodes: &[Server], has_limit: bool) {
     let first = &nodes[0];
@@ -138,6 +159,7 @@ async fn attack(nodes: &[Server], has_limit: bool) {
             );
             attack_memory(node).await;
         }
+        let _held = attack_ports(node).await;
         let written = execute(node, "INSERT INTO kept VALUES(1)").await;
         assert!(written.contains(r#""rows_affected":1"#), "{written}\n{}", node.log());
     }

@@ -4,6 +4,7 @@ use std::process::{Command, Stdio};
 
 use crate::cluster::Trio;
 use crate::server::{Addresses, Server, folder, run};
+use crate::strangers::users;
 
 #[tokio::test]
 async fn the_last_node_goes_on_alone_and_the_others_come_back_empty() {
@@ -157,4 +158,27 @@ async fn a_member_goes_on_although_the_node_that_it_has_joined_is_gone() {
     back.until_logged("it goes on, although it could not join").await;
     let written = back.say("/db/execute", r#"["CREATE TABLE t(a)"]"#).await;
     assert!(!written.contains("error"), "{written}");
+}
+
+#[tokio::test]
+async fn a_cluster_with_users_is_recovered_and_keeps_its_secret() {
+    let (held, empty) = folder();
+    let users = users(&held);
+    let guarded = users.each_ref().map(String::as_str);
+    let mut trio = Trio::form_with(&guarded).await;
+    let (gone, dir) = (trio.nodes[0].raft.clone(), trio.dir(1));
+    let at = Addresses {
+        http: trio.nodes[1].http.clone(),
+        raft: trio.nodes[1].raft.clone(),
+    };
+    let secret = std::fs::read(dir.join("secret")).unwrap();
+    trio.nodes.clear();
+    let (code, told, error) = run(&["recover", "--yes", "--only-me", dir.to_str().unwrap()]);
+    assert_eq!(code, Some(0), "{told}{error}");
+    let alone = Server::launch(&dir, &at, &[&guarded[..], &["-node-id", "n2", "-join", &gone]].concat());
+    alone.until_ready().await;
+    let _joined = Server::start(&empty, &[&guarded[..], &["-node-id", "n4", "-join", &at.raft]].concat()).await;
+    for dir in [dir, empty] {
+        assert_eq!(std::fs::read(dir.join("secret")).unwrap(), secret);
+    }
 }

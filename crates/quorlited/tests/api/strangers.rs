@@ -21,18 +21,23 @@ pub fn users(held: &tempfile::TempDir) -> [String; 4] {
     ["-auth", path.to_str().unwrap(), "-join-as", "node"].map(str::to_owned)
 }
 
+/// Checks that a stranger gets no other channel to `node` than the one for joins.
+pub async fn assert_only_joins(node: &Server) {
+    let stranger = TcpTransport::new(Duration::from_secs(20), Handle::current, NodeSecrets::default());
+    for channel in [Channel::Control, Channel::Append, Channel::Bulk, Channel::Service] {
+        let refused = stranger.dial(&node.raft, channel).await.unwrap_err();
+        assert!(refused.to_string().contains("do not share the secret"), "{refused}");
+    }
+    stranger.dial(&node.raft, Channel::Admission).await.unwrap();
+}
+
 #[tokio::test]
 async fn a_stranger_can_only_ask_to_join() {
     let (held, dir) = folder();
     let users = users(&held);
     for words in [&[][..], &users.each_ref().map(String::as_str)] {
         let node = Server::start(&dir, words).await;
-        let stranger = TcpTransport::new(Duration::from_secs(20), Handle::current, NodeSecrets::default());
-        for channel in [Channel::Control, Channel::Append, Channel::Bulk, Channel::Service] {
-            let refused = stranger.dial(&node.raft, channel).await.unwrap_err();
-            assert!(refused.to_string().contains("do not share the secret"), "{refused}");
-        }
-        stranger.dial(&node.raft, Channel::Admission).await.unwrap();
+        assert_only_joins(&node).await;
         let secret = std::fs::read(dir.join("secret")).unwrap();
         assert!(!secret.is_empty());
         node.stop().await;
