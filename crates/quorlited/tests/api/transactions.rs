@@ -1,9 +1,11 @@
 //! Transactions over several requests, through any node of three.
 
 use hyper::Method;
+use tokio::io::AsyncWriteExt;
+use tokio::net::TcpStream;
 
 use crate::cluster::Trio;
-use crate::server::{Answer, Server};
+use crate::server::{Answer, Server, folder};
 
 const BALANCES: &str = r#"["SELECT group_concat(balance) AS b FROM account"]"#;
 
@@ -92,4 +94,26 @@ async fn a_transaction_ends_with_its_node_and_the_others_say_so() {
     assert_eq!(rollback.status, 200, "{}", rollback.body);
     let count = trio.nodes[1].post("/db/query", r#"["SELECT count(*) FROM t"]"#).await;
     assert_eq!(count.json()["results"][0]["values"][0][0], 0);
+}
+
+#[tokio::test]
+async fn a_statement_ends_when_its_client_has_gone_however_short_it_was_before() {
+    let (_held, dir) = folder();
+    let node = Server::start(&dir, &[]).await;
+    let token = begin(&node, "read").await;
+    let endless = "WITH RECURSIVE c(x) AS (SELECT 1 UNION ALL SELECT x+1 FROM c) SELECT count(*) FROM c";
+    let body = |is_short: u8| format!(r#"[["SELECT CASE WHEN ? THEN 1 ELSE ({endless}) END", {is_short}]]"#);
+    for _ in 0..20 {
+        assert_eq!(within(&node, &token, "/db/query", &body(1)).await.status, 200);
+    }
+    let long = body(0);
+    let head = format!("POST /db/query?timeout=1h HTTP/1.1\r\nHost: localhost\r\nX-Quorlite-Transaction: {token}");
+    let mut socket = TcpStream::connect(&node.http).await.unwrap();
+    let request = format!("{head}\r\nContent-Length: {}\r\n\r\n{long}", long.len());
+    socket.write_all(request.as_bytes()).await.unwrap();
+    // Other requests of the transaction are refused while it runs.
+    while within(&node, &token, "/db/query?timeout=200ms", &body(1)).await.status == 200 {}
+    drop(socket);
+    let next = within(&node, &token, "/db/query?timeout=10s", &body(1)).await;
+    assert_eq!(next.json()["code"], "transaction_aborted", "{}", next.body);
 }

@@ -22,7 +22,6 @@ use command::entry::Action;
 use command::request::{Statement, WriteReply};
 use parking_lot::Mutex;
 use sqlite::limits::STACK_BYTES;
-use sqlite::read::scheduler::{Work, step_back};
 use sqlite::{Error, RetryState, SavepointPolicy};
 use tokio::runtime::Handle;
 use tokio::sync::{mpsc, oneshot};
@@ -54,8 +53,6 @@ pub(crate) struct Executor {
     ///
     /// A database that replaces another one is durable, and ahead of it, so the index stays valid.
     durable: Arc<AtomicU64>,
-    /// The work that [`Self::run_beside`] runs on the threads of its callers.
-    short_work: Arc<Mutex<ShortShapes>>,
 }
 
 /// A handle to the thread for jobs that may take long.
@@ -92,7 +89,6 @@ impl Executor {
             applier: shared,
             thread,
             durable: Arc::default(),
-            short_work: Arc::default(),
         })
     }
 
@@ -128,49 +124,6 @@ impl Executor {
                 run()
             }
         }
-    }
-
-    /// Runs `work`, which may block, beside the apply core: on this thread if work of this shape was short last time, and on a
-    /// thread for queries otherwise. See [`shape_of`].
-    ///
-    /// # Errors
-    ///
-    /// [`Error::Stopped`](crate::Error::Stopped) if it panicked.
-    pub(crate) async fn run_beside<R: Send + 'static>(
-        &self,
-        shape: Option<u64>,
-        work: impl FnOnce() -> R + Send + 'static,
-    ) -> Result<R, crate::Error> {
-        let Some(thread) = &self.thread else {
-            return Ok(work());
-        };
-        let measured = move || {
-            let began = Instant::now();
-            (work(), began.elapsed())
-        };
-        let is_short = shape.is_some_and(|shape| self.short_work.lock().has(shape));
-        if is_short {
-            // The task that this one has woken last can only run on this thread. It must not wait if the work is long after all.
-            tokio::task::yield_now().await;
-        }
-        let watchdog = thread.watchdog.as_ref().filter(|_| is_short);
-        let turn = watchdog.and_then(|watchdog| watchdog.begin());
-        let (result, took) = match turn {
-            Some(_turn) => measured(),
-            None => {
-                let elsewhere = tokio::task::spawn_blocking(|| {
-                    step_back(Work::Query);
-                    measured()
-                });
-                elsewhere
-                    .await
-                    .map_err(|error| crate::Error::Stopped(error.to_string()))?
-            }
-        };
-        if let Some(shape) = shape {
-            self.short_work.lock().learn(shape, took);
-        }
-        Ok(result)
     }
 
     /// Makes the applied entries durable in SQLite. Returns the position of the last one, and the membership there.
@@ -253,7 +206,7 @@ const INLINE_ENTRIES_MAX: usize = 8;
 /// each entry counts as one look.
 const LOOKS_MAX: u32 = 16;
 
-/// Maximum duration of short work.
+/// Maximum duration of a short write.
 const SHORT_TIME_MAX: Duration = Duration::from_micros(200);
 
 /// Maximum length of all texts of a short write.
@@ -457,7 +410,7 @@ fn shape(entry: &Entry) -> Option<u64> {
 /// Returns `None` for long texts.
 ///
 /// Source: FNV-1a, by Fowler, Noll and Vo.
-pub(crate) fn shape_of<'t>(texts: impl Iterator<Item = &'t Statement> + Clone) -> Option<u64> {
+fn shape_of<'t>(texts: impl Iterator<Item = &'t Statement> + Clone) -> Option<u64> {
     if texts.clone().map(|text| text.sql.len()).sum::<usize>() > SHORT_TEXTS_BYTES_MAX {
         return None;
     }

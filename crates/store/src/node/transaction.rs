@@ -27,16 +27,13 @@ use sqlite::limits::HeldMemory;
 use sqlite::{CONFLICT_CODE, Fork, ForkHandle, ForkOptions, RunLimits, result_bytes};
 use tokio::time::Instant;
 
-use crate::apply::thread::shape_of;
 use crate::apply::transaction::ABORTED;
+use crate::database::behind;
 use crate::environment::Environment;
 use crate::error::{Error, WriteOutcome};
 use crate::node::write_turns::Turn;
 use crate::node::{Node, ReadRequest};
 use crate::raft::proposal::{COMMAND_BYTES_MAX, Proposal};
-
-/// Stands for the opening of a fork among the shapes of statements.
-const OPENING: Option<u64> = Some(1);
 
 /// Bytes that a statement takes in memory beyond its encoding.
 const STATEMENT_BYTES: usize = 200;
@@ -280,8 +277,8 @@ impl Transaction {
         let mut stop = StopOnDrop(Some(work.fork.handle()));
         let environment = self.node.inner.environment.clone();
         let steps_max = steps_in(deadline.saturating_duration_since(Instant::now()));
-        let shape = shape_of(statements.iter());
-        let ran = self.node.inner.executor.run_beside(shape, move || {
+        // Never on this thread, however short the text was last time: nothing could stop it when its client has gone.
+        let ran = behind(environment.runner, move || {
             let results = work.run_all(statements, kind, steps_max, &environment)?;
             Ok((work, results))
         });
@@ -337,7 +334,7 @@ impl Transaction {
             steps_max: 0,
         };
         let forks = inner.databases.forks();
-        let opened = inner.executor.run_beside(OPENING, move || forks.open(&options)).await?;
+        let opened = behind(inner.environment.runner, move || forks.open(&options)).await?;
         let fork = opened.map_err(|error| match error {
             sqlite::Error::Busy => Error::Overloaded("too many transactions are open; try again later"),
             error => error.into(),
@@ -381,7 +378,7 @@ impl Transaction {
             return Ok((work, results));
         }
         let mut stop = StopOnDrop(Some(latest.fork.handle()));
-        let repeated = self.node.inner.executor.run_beside(None, move || {
+        let repeated = behind(self.node.inner.environment.runner, move || {
             let results = latest.repeat(work.entry.statements, shown)?;
             Ok(results.map(|results| (latest, results)))
         });

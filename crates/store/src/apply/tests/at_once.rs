@@ -1,14 +1,9 @@
-//! Tests which work runs on the thread of its caller, and that nothing is left of a batch that was broken off there.
-
-use std::sync::Arc;
-use std::thread;
-use std::time::{Duration, Instant};
+//! Tests which batches are applied at once, and that nothing is left of one that was broken off.
 
 use command::request::WriteRequest;
 
 use super::{Body, Entry, Fixture, Position, entry, error_of, execute};
-use crate::apply::thread::{Executor, InlineApplyPolicy, Watchdog};
-use crate::environment::Runner;
+use crate::apply::thread::InlineApplyPolicy;
 
 /// Returns a write whose text differs from others only in a number.
 fn fill(rows: u32) -> WriteRequest {
@@ -115,34 +110,4 @@ fn nobody_who_must_not_wait_waits_for_an_operator() {
     drop(hold);
     it.execute("INSERT INTO t VALUES(1)");
     assert!(it.ask("SELECT count(*) FROM t").contains('1'));
-}
-
-#[test]
-fn work_beside_apply_runs_on_this_thread_while_it_is_short() {
-    let runtime = tokio::runtime::Builder::new_multi_thread()
-        .worker_threads(2)
-        .build()
-        .unwrap();
-    runtime.block_on(async {
-        let watchdog = Watchdog::start().unwrap().map(Arc::new);
-        let applier = Fixture::new().applier.take().unwrap();
-        let executor = Executor::start(applier, Runner::Threads, watchdog).unwrap();
-        let runs_here = async |shape, took: Duration| {
-            let work = move || {
-                let began = Instant::now();
-                while began.elapsed() < took {}
-                thread::current().id()
-            };
-            executor.run_beside(shape, work).await.unwrap() == thread::current().id()
-        };
-        assert!(!runs_here(Some(7), Duration::ZERO).await, "unknown");
-        let mut tries = 0..10_000;
-        // A busy machine may hold up any.
-        while !runs_here(Some(7), Duration::ZERO).await {
-            assert!(tries.next().is_some(), "never short");
-        }
-        assert!(!runs_here(None, Duration::ZERO).await, "without a shape");
-        runs_here(Some(7), Duration::from_millis(5)).await;
-        assert!(!runs_here(Some(7), Duration::ZERO).await, "it was long last time");
-    });
 }
