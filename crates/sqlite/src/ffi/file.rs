@@ -46,6 +46,10 @@ const INDEX_SALTS_AT: usize = 32;
 /// Byte of the region with the number of frames that the running checkpoint copies at most.
 const INDEX_ATTEMPTED_AT: usize = 128;
 
+/// Bytes that are written to a temporary file before it is first flushed, and between two flushes after that.
+const TEMPORARY_UNFLUSHED_BYTES: u64 = 64 << 20;
+const TEMPORARY_PIECE_BYTES: u64 = 8 << 20;
+
 /// A state of a WAL, for comparison with another: the header of its index, which changes with every commit and whenever
 /// the WAL starts over, and the number of frames that checkpoints have copied.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
@@ -94,6 +98,8 @@ struct State {
     folder: &'static DatabaseFolder,
     /// Number of bytes that the file is known to have. Writing below it takes no free space.
     size: Cell<u64>,
+    /// Bytes that may still be written to a temporary file before it is flushed.
+    flush_after: Cell<u64>,
     keeps_high_water: bool,
     is_wal: bool,
     /// Set when nothing may be copied to the file, because its high-water mark could not be written.
@@ -159,6 +165,7 @@ pub(super) unsafe fn adopt(file: *mut sqlite3_file, opened: FileOpener) {
         _temporary: temporary,
         folder,
         size: Cell::new(0),
+        flush_after: Cell::new(TEMPORARY_UNFLUSHED_BYTES),
         keeps_high_water,
         is_barred: Cell::new(false),
         is_named: Cell::new(false),
@@ -252,6 +259,16 @@ impl State {
         has_room
     }
 
+    /// Counts `bytes` that were written, and returns whether this is a temporary file that must be flushed now.
+    ///
+    /// Nothing of it needs to be durable. But a sort can write gigabytes, and the log's flushes would wait for them: see
+    /// [`disk::PacedFlush`].
+    fn is_flush_due(&self, bytes: u64) -> bool {
+        let left = self.flush_after.get().checked_sub(bytes);
+        self.flush_after.set(left.unwrap_or(TEMPORARY_PIECE_BYTES));
+        left.is_none() && self.path.is_none()
+    }
+
     /// Makes the file's name durable, once.
     fn sync_name(&self) -> io::Result<()> {
         if let Some(path) = self.path.as_deref().filter(|_| !self.is_named.get()) {
@@ -324,6 +341,17 @@ unsafe extern "C" fn write(
             Action::Pretend => ffi::SQLITE_OK,
             Action::Fail => ffi::SQLITE_IOERR_WRITE,
             Action::Full => ffi::SQLITE_FULL,
+        };
+        let code = match code {
+            ffi::SQLITE_OK if state.is_flush_due(data.len() as u64) => {
+                call!(
+                    file,
+                    xSync,
+                    ffi::SQLITE_IOERR_FSYNC,
+                    ffi::SQLITE_SYNC_NORMAL | ffi::SQLITE_SYNC_DATAONLY
+                )
+            }
+            code => code,
         };
         match code {
             ffi::SQLITE_OK => code,
