@@ -34,8 +34,8 @@ struct Archive {
     cluster: u64,
     /// A database, and its last entry.
     copy: (u64, Vec<u8>),
-    /// When the last write in the copy was proposed.
-    copied_us: i64,
+    /// The latest time of a write since time last went back.
+    latest_us: i64,
     segments: Vec<Segment>,
     /// Entries, and the content hash that a node had after each.
     known: Vec<(u64, u64)>,
@@ -83,7 +83,7 @@ fn copy(leader: &Running) -> Option<Archive> {
     let (mut bytes, cancel) = (Vec::new(), Cancel::new());
     let cluster = leader.node.status().cluster;
     let begun = leader.node.begin_backup(&Form::Archive, &cancel).ok()?;
-    let (index, copied_us) = (begun.revision.index, begun.revision.clock_us);
+    let (index, latest_us) = (begun.revision.index, begun.revision.clock_us);
     let written = begun.write(&mut |piece| {
         bytes.extend_from_slice(piece.as_ref());
         ControlFlow::Continue(())
@@ -92,7 +92,7 @@ fn copy(leader: &Running) -> Option<Archive> {
     Some(Archive {
         cluster,
         copy: (index, bytes),
-        copied_us,
+        latest_us,
         segments: Vec::new(),
         known: Vec::new(),
     })
@@ -115,7 +115,7 @@ async fn follow(mut archive: Archive, leader: &Running) -> Option<Archive> {
         }
         match following {
             Ok(Following::Segment(mut segment)) => {
-                segment.note_steps(archive.steps(), archive.latest_us()).ok()?;
+                archive.latest_us = segment.note_steps(archive.steps(), archive.latest_us).ok()?;
                 archive.segments.push(segment);
             }
             Ok(Following::Gap) => return None,
@@ -140,16 +140,6 @@ impl Archive {
     /// Where the time of writes goes back.
     fn steps(&self) -> &[StepBack] {
         self.segments.last().map_or(&[], |segment| &segment.steps)
-    }
-
-    /// When the last write was proposed.
-    fn latest_us(&self) -> i64 {
-        let times = self
-            .segments
-            .iter()
-            .rev()
-            .map(|segment| segment.time_us().ok().flatten());
-        times.flatten().next().unwrap_or(self.copied_us)
     }
 
     /// Builds the state of the moment in which the entry at `index` was the last one, and a node held `hash`: whatever clocks were wrong

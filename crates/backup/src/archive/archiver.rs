@@ -342,10 +342,9 @@ impl Archiver {
 
     async fn send(&self, chain: &mut Chain, mut segment: Segment) -> Result<(), Error> {
         segment.whole_after = chain.whole_after;
-        segment.note_steps(&chain.steps, chain.time_us).map_err(refused)?;
+        let time_us = segment.note_steps(&chain.steps, chain.time_us).map_err(refused)?;
         let steps = segment.steps.clone();
         let (first, last) = segment.range();
-        let time_us = segment.time_us().map_err(refused)?.unwrap_or(chain.time_us);
         let bytes: usize = segment.entries.iter().map(|entry| entry.body.len()).sum();
         let part = Part { last, first, time_us };
         self.archive.put_part(chain.cluster, &part, segment).await?;

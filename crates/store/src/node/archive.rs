@@ -202,27 +202,14 @@ impl Segment {
         (index(self.entries.first()), index(self.entries.last()))
     }
 
-    /// Returns when the last entry that changes anything was proposed, in microseconds since 1970 UTC.
-    ///
-    /// # Errors
-    ///
-    /// See [`ArchivedEntry::describe`].
-    pub fn time_us(&self) -> Result<Option<i64>, Error> {
-        for entry in self.entries.iter().rev() {
-            if let Some(time_us) = entry.describe()?.time_us {
-                return Ok(Some(time_us));
-            }
-        }
-        Ok(None)
-    }
-
     /// Fills [`Self::steps`]: the places in this segment where the time of writes goes back, after the earlier places
-    /// in `known`. The last write before the segment was proposed at `latest_us`.
+    /// in `known`. `latest_us` is the latest time of a write since the last such place, before the segment. Returns the same
+    /// after it.
     ///
     /// # Errors
     ///
     /// [`Error::Io`] when an entry cannot be read.
-    pub fn note_steps(&mut self, known: &[StepBack], mut latest_us: i64) -> Result<(), Error> {
+    pub fn note_steps(&mut self, known: &[StepBack], mut latest_us: i64) -> Result<i64, Error> {
         self.steps = known.to_vec();
         for entry in &self.entries {
             let time_us = codec::time_in(&entry.body).map_err(|source| Error::Io {
@@ -242,7 +229,7 @@ impl Segment {
         }
         let surplus = self.steps.len().saturating_sub(STEPS_MAX);
         self.steps.drain(..surplus);
-        Ok(())
+        Ok(latest_us)
     }
 }
 

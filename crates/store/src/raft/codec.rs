@@ -176,6 +176,14 @@ struct TimeAlone {
     write: Option<TimeOfWrite>,
     #[prost(message, optional, tag = "6")]
     load: Option<Load>,
+    #[prost(message, optional, tag = "9")]
+    transaction: Option<TimeOfTransaction>,
+}
+
+#[derive(Clone, PartialEq, Message)]
+struct TimeOfTransaction {
+    #[prost(sint64, tag = "9")]
+    clock_us: i64,
 }
 
 #[derive(Clone, PartialEq, Message)]
@@ -194,9 +202,11 @@ pub(crate) fn time_in(body: &[u8]) -> io::Result<Option<i64>> {
     let Some((&KIND_COMMAND, command)) = body.split_first() else {
         return Ok(None);
     };
-    let TimeAlone { write, load } = TimeAlone::decode(command)?;
-    let load = load.filter(|load| load.form() != Form::Nothing);
-    Ok(write.map(|write| write.clock_us).or(load.map(|load| load.clock_us)))
+    let alone = TimeAlone::decode(command)?;
+    let load = alone.load.filter(|load| load.form() != Form::Nothing);
+    let write_us = alone.write.map(|write| write.clock_us);
+    let transaction_us = alone.transaction.map(|transaction| transaction.clock_us);
+    Ok(write_us.or(transaction_us).or(load.map(|load| load.clock_us)))
 }
 
 /// Encodes a vote.

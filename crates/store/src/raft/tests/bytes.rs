@@ -151,3 +151,16 @@ fn an_answer_without_meaning_is_an_error() {
     assert!(AppendEntriesResponse::<TypeConfig>::try_from(empty).is_err());
     assert!(messages::read::<messages::ControlAnswer>(Bytes::from_static(&[0xff; 7])).is_err());
 }
+
+#[test]
+fn the_time_of_a_transaction_counts_like_that_of_a_write() {
+    let transaction = command::entry::Transaction {
+        clock_us: 7,
+        ..Default::default()
+    };
+    let command = command::entry::Command::new(Some(command::entry::Action::Transaction(transaction)));
+    assert_eq!(
+        codec::time_in(&codec::command_body(&command)).expect("readable"),
+        Some(7)
+    );
+}
