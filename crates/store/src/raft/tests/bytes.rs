@@ -4,7 +4,7 @@ use std::collections::{BTreeMap, BTreeSet};
 
 use bytes::Bytes;
 use command::Position;
-use command::entry::{Action, Command, Skip};
+use command::entry::{Action, Command, Skip, Transaction};
 use openraft::EntryPayload;
 use openraft::impls::leader_id_std::LeaderId;
 use openraft::raft::{AppendEntriesRequest, AppendEntriesResponse, StreamAppendError, VoteRequest};
@@ -154,11 +154,11 @@ fn an_answer_without_meaning_is_an_error() {
 
 #[test]
 fn the_time_of_a_transaction_counts_like_that_of_a_write() {
-    let transaction = command::entry::Transaction {
+    let transaction = Transaction {
         clock_us: 7,
-        ..Default::default()
+        ..Transaction::default()
     };
-    let command = command::entry::Command::new(Some(command::entry::Action::Transaction(transaction)));
+    let command = Command::new(Some(Action::Transaction(transaction)));
     assert_eq!(
         codec::time_in(&codec::command_body(&command)).expect("readable"),
         Some(7)
