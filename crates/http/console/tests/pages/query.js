@@ -117,11 +117,14 @@ export const query = {
     await page.keyboard.press("Control+Shift+Enter");
     await page.getByText("1 row in").waitFor();
     await world.execute(page.url().split("/console")[0], "UPDATE stock SET n = 7");
+    // The conflict is answered with 409.
+    page.mayFail = true;
     for (const answer of ["database is locked", "Not run: the transaction has failed."]) {
       await write(page, "UPDATE stock SET n = 0");
       await run(page);
       await page.getByText(answer).waitFor();
     }
+    page.mayFail = false;
     assert.equal(await outside(), 7);
     await page.getByRole("button", { name: "Roll back" }).click();
     // A page that is left leaves no transaction behind.
