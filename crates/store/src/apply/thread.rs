@@ -18,8 +18,7 @@ use std::{io, thread};
 
 use bytes::Bytes;
 use command::Position;
-use command::entry::Action;
-use command::request::{Statement, WriteReply};
+use command::request::WriteReply;
 use parking_lot::Mutex;
 use sqlite::limits::STACK_BYTES;
 use sqlite::{Error, RetryState, SavepointPolicy};
@@ -30,6 +29,7 @@ use tokio::sync::{mpsc, oneshot};
 use crate::apply::show_to_listener;
 use crate::apply::{Applier, CommitOutcome, Entry, EntryOutcome, runs_outside_transaction};
 use crate::environment::Runner;
+use crate::shape::{Shape, Shapes};
 
 #[cfg(test)]
 mod tests;
@@ -209,12 +209,6 @@ const LOOKS_MAX: u32 = 16;
 /// Maximum duration of a short write.
 const SHORT_TIME_MAX: Duration = Duration::from_micros(200);
 
-/// Maximum length of all texts of a short write.
-const SHORT_TEXTS_BYTES_MAX: usize = 4096;
-
-/// Number of shapes that are remembered. Each has one slot, where a newer one displaces it.
-const SHAPES_MAX: usize = 1024;
-
 /// The policy that selects the batches that are applied inline: on the thread that received them, not on the apply
 /// thread.
 ///
@@ -228,12 +222,11 @@ const SHAPES_MAX: usize = 1024;
 ///                          └──────────► apply thread ◄── undone, without effect ◄┘
 /// ```
 ///
-/// Durations are remembered by the *shape* of a write: its texts without their literals, so that `VALUES(1)` and
-/// `VALUES(2)` have the same. The looks limit computation. A single step that takes long, or pages that must be read
-/// from a disk, block the thread once: their shape does not count as short the next time.
+/// Durations are remembered by the [`Shape`] of a write. The looks limit computation. A single step that takes long, or pages that
+/// must be read from a disk, block the thread once: their shape does not count as short the next time.
 pub(crate) enum InlineApplyPolicy {
     /// The writes that were short last time, as measured.
-    Learned(ShortShapes),
+    Learned(Shapes),
     /// Pseudo-random choice for the simulator: most batches are applied inline, and some of them are interrupted at any
     /// entry. The number tells nodes apart.
     Scattered(u64),
@@ -242,7 +235,7 @@ pub(crate) enum InlineApplyPolicy {
 impl InlineApplyPolicy {
     /// Returns a policy that has learned nothing yet.
     pub(crate) fn learned() -> Self {
-        Self::Learned(ShortShapes::default())
+        Self::Learned(Shapes::default())
     }
 
     /// Returns the number of looks that `batch` may take; `None` if it is for the apply thread.
@@ -250,7 +243,7 @@ impl InlineApplyPolicy {
         match self {
             Self::Learned(short_shapes) => batch
                 .iter()
-                .all(|entry| shape(entry).is_some_and(|shape| short_shapes.has(shape)))
+                .all(|entry| shape(entry).is_some_and(|shape| short_shapes.contains(shape)))
                 .then_some(LOOKS_MAX),
             Self::Scattered(number) => {
                 let first = batch.first().map_or(0, |entry| entry.position.index);
@@ -269,32 +262,10 @@ impl InlineApplyPolicy {
         }
         let each = took / batch.len().max(1) as u32;
         for shape in batch.iter().filter_map(shape) {
-            short_shapes.learn(shape, each);
-        }
-    }
-}
-
-/// The shapes of texts that were run in a short time, each in its slot; 0 in an empty slot.
-pub(crate) struct ShortShapes(Box<[u64; SHAPES_MAX]>);
-
-impl Default for ShortShapes {
-    fn default() -> Self {
-        Self(Box::new([0; SHAPES_MAX]))
-    }
-}
-
-impl ShortShapes {
-    fn has(&self, shape: u64) -> bool {
-        self.0[slot(shape)] == shape
-    }
-
-    /// Remembers whether the last run of texts with this shape was short.
-    fn learn(&mut self, shape: u64, took: Duration) {
-        let known = &mut self.0[slot(shape)];
-        if took <= SHORT_TIME_MAX {
-            *known = shape;
-        } else if *known == shape {
-            *known = 0;
+            match each <= SHORT_TIME_MAX {
+                true => short_shapes.insert(shape),
+                false => short_shapes.remove(shape),
+            }
         }
     }
 }
@@ -391,44 +362,8 @@ impl Applier {
     }
 }
 
-fn slot(shape: u64) -> usize {
-    (shape % SHAPES_MAX as u64) as usize
-}
-
-/// Returns [`shape_of`] the texts of a write or of a transaction; `None` for other entries, and for long texts.
-fn shape(entry: &Entry) -> Option<u64> {
-    match entry.action()? {
-        Action::Write(write) => shape_of(write.statements.iter()),
-        Action::Transaction(transaction) => {
-            shape_of(transaction.statements.iter().filter_map(|ran| ran.statement.as_ref()))
-        }
-        _ => None,
-    }
-}
-
-/// Returns a hash of texts without their literals, so that texts which differ only in literals have the same hash; never 0.
-/// Returns `None` for long texts.
-///
-/// Source: FNV-1a, by Fowler, Noll and Vo.
-fn shape_of<'t>(texts: impl Iterator<Item = &'t Statement> + Clone) -> Option<u64> {
-    if texts.clone().map(|text| text.sql.len()).sum::<usize>() > SHORT_TEXTS_BYTES_MAX {
-        return None;
-    }
-    let mut hash = 0xcbf2_9ce4_8422_2325_u64;
-    let mut take = |byte: u8| hash = (hash ^ u64::from(byte)).wrapping_mul(0x0100_0000_01b3);
-    for text in texts {
-        let mut is_quoted = false;
-        for byte in text.sql.bytes() {
-            match byte {
-                b'\'' => is_quoted = !is_quoted,
-                b'0'..=b'9' => {}
-                _ if is_quoted => {}
-                _ => take(byte),
-            }
-        }
-        take(0);
-    }
-    Some(hash.max(1))
+fn shape(entry: &Entry) -> Option<Shape> {
+    Shape::of(entry.action()?)
 }
 
 /// Time that a piece of work may block before another thread serves the sockets.

@@ -3,6 +3,7 @@
 //! This file has its writes, reads, members, state and shutdown. The methods that open a node, load, back up, archive or
 //! skip stand in the files of these names.
 
+mod admission;
 pub mod archive;
 pub mod backup;
 mod changes;
@@ -40,6 +41,7 @@ use crate::environment::Environment;
 use crate::error::Error;
 use crate::member::{Joined, Majority, Member, Peer};
 use crate::metrics;
+use crate::node::admission::Admission;
 use crate::node::load::LoadChecks;
 use crate::node::maintenance::DiskSpace;
 use crate::node::open::Flushing;
@@ -53,9 +55,6 @@ pub use crate::recovery::identity::is_data_directory;
 
 /// Pause before a write is proposed again to a leader whose lease has expired.
 const LEASE_PAUSE: Duration = Duration::from_millis(10);
-
-/// Time that an entry may take to apply before further writes wait in front of the log.
-const SLOW_ENTRY_TIME: Duration = Duration::from_secs(1);
 
 /// A running node; cheap to clone.
 ///
@@ -84,6 +83,7 @@ pub(crate) struct Inner {
     /// Set once the cluster's settings are known to be fixed.
     pub settings_fixed: OnceCell<()>,
     pub budget: Budget,
+    pub admission: Admission,
     pub write_turns: Arc<WriteTurns>,
     pub load_checks: LoadChecks,
     /// Whether the node has been ready; see [`Node::is_ready`].
@@ -131,48 +131,7 @@ impl Node {
         prepared: &'a Prepared,
         timeout: Duration,
     ) -> BoxFuture<'a, Result<WriteReply, Error>> {
-        Box::pin(async move {
-            let deadline = Instant::now() + timeout;
-            self.inner.check_room()?;
-            let mut proposal = prepared.0.clone();
-            // Boxed, as the wait for a turn, to keep the future of every other write small.
-            if self.is_slow() {
-                Box::pin(self.wait_for_apply(deadline)).await?;
-                proposal = proposal.at(self.inner.environment.clock.now_us());
-            }
-            let turns = &self.inner.write_turns;
-            let _passage = match turns.try_pass() {
-                None if self.leads() => Some(Box::pin(turns.pass()).await),
-                passage => passage,
-            };
-            let left = deadline.saturating_duration_since(Instant::now());
-            self.propose_encoded(proposal, left).await
-        })
-    }
-
-    /// Returns whether the entry that is being applied takes long.
-    fn is_slow(&self) -> bool {
-        let running = self.inner.skips.running();
-        running.is_some_and(|(_, time)| time > SLOW_ENTRY_TIME)
-    }
-
-    /// Waits until no entry takes long any more. In the log, a write would run even if its client has given up: those of one
-    /// client could hold up all others for minutes.
-    ///
-    /// # Errors
-    ///
-    /// [`Error::Enqueue`] at `deadline`; those of [`Inner::check_room`].
-    pub(crate) async fn wait_for_apply(&self, deadline: Instant) -> Result<(), Error> {
-        let mut applied = self.inner.raft_node.progress.applied.subscribe();
-        while self.is_slow() && self.leads() {
-            self.inner.check_room()?;
-            if Instant::now() >= deadline {
-                return Err(Error::Enqueue);
-            }
-            let pause = deadline.min(Instant::now() + SLOW_ENTRY_TIME);
-            tokio::time::timeout_at(pause, applied.changed()).await.ok();
-        }
-        Ok(())
+        Box::pin(async move { self.propose_write(prepared.0.clone(), None, timeout).await })
     }
 
     /// Builds a write request with the time of this node's clock and a random seed.

@@ -29,6 +29,7 @@ use crate::environment::{Clock, Environment, Random, Runner};
 use crate::error::{Error, chain};
 use crate::health::ReplicaHealth;
 use crate::member::{NodeId, Peer};
+use crate::node::admission::Admission;
 use crate::node::load::{self, LoadChecks};
 use crate::node::maintenance::{self, DiskSpace};
 use crate::node::write_turns::WriteTurns;
@@ -76,7 +77,6 @@ impl Node {
         fault!(ApplyTwice, apply_twice(&log, &mut applier)?);
         let applied = applier.applied();
         applied.settings.iter().for_each(|fixed| flags.compare(fixed));
-        let snapshot_at_start = applied.position.map_or((0, 0), |at| (at.index, at.term));
         let identity = claim_unless_recovering(identity, &log, &applied, (&config, &environment)).await?;
         let committed_at_start = log.state().committed.map_or(0, |at| at.index);
 
@@ -100,10 +100,11 @@ impl Node {
             disk_space: DiskSpace::new(&config.dir, config.disk_watermark),
             settings_fixed: OnceCell::new_with(applied.settings.is_some().then_some(())),
             budget: Budget::new(),
+            admission: Admission::default(),
             write_turns: WriteTurns::new(config.transactions),
             load_checks: LoadChecks::default(),
             ready: AtomicBool::new(false),
-            snapshot_at_start,
+            snapshot_at_start: applied.position.map_or((0, 0), |at| (at.index, at.term)),
             committed_at_start,
             peer: Peer {
                 id: identity.id(),

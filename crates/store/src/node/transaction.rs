@@ -194,18 +194,9 @@ impl Node {
         turn: Option<&Turn>,
         timeout: Duration,
     ) -> Result<CommitOutcome, Error> {
-        let deadline = Instant::now() + timeout;
         self.inner.raft_node.ensure_elected()?;
-        self.inner.check_room()?;
-        self.wait_for_apply(deadline).await?;
         let proposal = proposal.at(self.inner.environment.clock.now_us());
-        let _passage = match turn.is_some_and(Turn::is_held) {
-            true => None,
-            false => Some(self.inner.write_turns.pass().await),
-        };
-        let left = deadline.saturating_duration_since(Instant::now());
-        let reply = self.propose_encoded(proposal, left).await?;
-        judge(&reply)
+        judge(&self.propose_write(proposal, turn, timeout).await?)
     }
 }
 

@@ -2,7 +2,7 @@
 
 use std::path::Path;
 use std::process::Command;
-use std::time::Duration;
+use std::time::{Duration, Instant};
 
 use command::request::{Kind, ReadLevel, Statement, WriteReply};
 use store::member::SkipCheck;
@@ -113,6 +113,35 @@ async fn a_write_that_gives_up_behind_a_long_entry_never_runs() {
     succeed(&leader, &["INSERT INTO t VALUES(2)"]).await;
     let rows = query(&leader, "SELECT id FROM t", ReadLevel::Strong).await;
     assert_eq!(rows.expect("allowed"), ["2"]);
+}
+
+#[tokio::test(flavor = "multi_thread")]
+async fn a_write_that_was_quick_before_goes_first_after_a_long_entry() {
+    let cluster = Cluster::form_with(&["a"], |config| config.limits.steps_max = u64::MAX).await;
+    let leader = cluster.leader().await;
+    succeed(&leader, &["CREATE TABLE t(id)"]).await;
+    // The node learns the shape from a reply within a second.
+    let after = loop {
+        let began = Instant::now();
+        let reply = succeed(&leader, &["INSERT INTO t VALUES(1)"]).await;
+        if began.elapsed() < Duration::from_secs(1) {
+            break reply.index;
+        }
+    };
+    let (_endless, index) = run_endless(&leader, after).await;
+    until("an entry that takes long", || {
+        let running = leader.status().applying;
+        running.filter(|(_, time)| *time > Duration::from_millis(1100))
+    })
+    .await;
+    let (unknown, quick, skipped) = tokio::join!(
+        biased;
+        succeed(&leader, &["INSERT INTO t SELECT 2"]),
+        succeed(&leader, &["INSERT INTO t VALUES(3)"]),
+        leader.skip(index, SkipCheck::Force, PATIENCE),
+    );
+    skipped.expect("skipped");
+    assert!(quick.index < unknown.index, "{} {}", quick.index, unknown.index);
 }
 
 #[tokio::test(flavor = "multi_thread")]
