@@ -8,8 +8,8 @@ use http::json::changes::{Parts, View, write_gap};
 use http::json::writer::{Pretty, Writer};
 use reqwest::StatusCode;
 use reqwest::header::CONTENT_TYPE;
-use service::Service;
 use service::changes::{CdcSink, ChangeReader, Kept};
+use service::{HeldMemory, Service};
 use store::Node;
 use tokio::sync::watch;
 use tokio::time::Instant;
@@ -25,6 +25,12 @@ const STORE_INTERVAL: Duration = Duration::from_secs(1);
 
 /// Maximum time for the cluster to begin to capture changes, before it is asked again.
 const CAPTURE_TIME_MAX: Duration = Duration::from_secs(10);
+
+/// Pause before changes are read again that could not be read.
+const READ_PAUSE: Duration = Duration::from_secs(1);
+
+/// Bytes from which a document is sent, however few writes it has.
+const DOCUMENT_BYTES: usize = 4 * 1024 * 1024;
 
 /// Sends the changes that a node keeps.
 pub struct Sender {
@@ -116,7 +122,12 @@ impl Sender {
         while let Some(document) = self.next_document(&mut reader, stop).await {
             let delivery = match document.groups {
                 0 => Delivery::Delivered,
-                _ => self.deliver(document.json.out, stop).await,
+                _ => {
+                    // Each attempt sends a copy.
+                    let mut memory = HeldMemory::default();
+                    memory.set(2 * document.json.out.len());
+                    self.deliver(document.json.out, stop).await
+                }
             };
             match delivery {
                 Delivery::Delivered => changes.set_delivered(document.complete_through),
@@ -129,6 +140,7 @@ impl Sender {
     /// Collects changes until a document is full or due; `None` once this node no longer leads, captures no changes, or stops.
     async fn next_document(&mut self, reader: &mut ChangeReader, stop: &mut watch::Receiver<()>) -> Option<Document> {
         let mut document = self.begin_document(reader.position());
+        let mut has_warned = false;
         loop {
             if !self.node.leads() || !self.node.captures_changes() || stop.has_changed().is_err() {
                 return None;
@@ -137,16 +149,21 @@ impl Sender {
             self.store_delivered(false);
             let is_all = match self.fill(&mut document, reader) {
                 Ok(is_all) => is_all,
+                // The changes before the error are sent first.
+                Err(_) if document.groups > 0 => false,
                 Err(error) => {
+                    if !std::mem::replace(&mut has_warned, true) {
+                        warn!(%error, "row changes cannot be read, and wait");
+                    }
                     self.service.cdc().set_error(Some(format!("read row changes: {error}")));
-                    tokio::time::sleep(LEADER_CHECK_INTERVAL).await;
+                    self.pause(READ_PAUSE, stop).await;
                     continue;
                 }
             };
             let is_due = match document.groups {
                 // Nothing of it is for the endpoint.
                 0 => is_all && document.complete_through > self.node.changes().delivered(),
-                groups => groups >= self.config.batch_groups_max || Instant::now() >= document.due,
+                _ => !is_all || Instant::now() >= document.due,
             };
             if is_due {
                 document.json.end_array();
@@ -169,8 +186,9 @@ impl Sender {
 
     /// Adds changes until the document is full. Returns true if there are no more for now.
     fn fill(&mut self, document: &mut Document, reader: &mut ChangeReader) -> io::Result<bool> {
-        while document.groups < self.config.batch_groups_max {
-            let Some(kept) = reader.read_next()? else {
+        while document.groups < self.config.batch_groups_max && document.json.out.len() < DOCUMENT_BYTES {
+            let mut memory = HeldMemory::default();
+            let Some(kept) = reader.read_next(&self.view, &mut memory)? else {
                 document.complete_through = reader.position();
                 return Ok(true);
             };

@@ -16,7 +16,7 @@ use command::changes::Change;
 use command::request::Statement;
 use command::rows::{CellRef, Columns, End, ReadEnd, RowSink};
 use futures_util::StreamExt;
-use service::changes::{ChangeReader, Kept};
+use service::changes::{ChangeReader, Kept, WithoutValues};
 use service::{
     Body, Caller, Encoder, Error, FailureKind, HeldMemory, Identity, Read, ReadLevel, Service, Sql, Unencodable,
 };
@@ -53,6 +53,10 @@ const RESULT_BYTES_MAX: usize = 16 * 1024 * 1024;
 
 /// Bytes that a row takes in memory beyond its text, with its part of a comparison.
 const ROW_BYTES: usize = 128;
+
+/// Bytes of changes that a query reads at most to find out whether it must run again. After more it runs in any case: each of many
+/// queries would read all of a bulk write otherwise.
+const BACKLOG_BYTES_MAX: u64 = 1024 * 1024;
 
 /// Tables by the page where they and their indexes begin.
 const ROOTS: &str = "SELECT rootpage, tbl_name FROM sqlite_schema WHERE rootpage>0";
@@ -314,7 +318,8 @@ impl Runner {
         let shown = self.versions.borrow().result.as_ref().map_or(0, |result| result.index);
         let (mut is_changed, mut has_other_schema) = (false, false);
         loop {
-            match self.reader.read_next() {
+            has_other_schema |= self.reader.skip_backlog(BACKLOG_BYTES_MAX);
+            match self.reader.read_next(&WithoutValues, &mut HeldMemory::default()) {
                 Ok(Some(Kept::Group(group))) => {
                     let is_schema = |change: &Change| !change.sql.is_empty();
                     // The tables may have been looked up before this entry, though the result shows it.

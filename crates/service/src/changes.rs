@@ -12,7 +12,8 @@ use tokio::time::Instant;
 use crate::error::{Error, FailureKind};
 use crate::{Caller, Service, authorize};
 
-pub use store::apply::changes::{ChangeLog, ChangeReader, Kept};
+pub use store::apply::changes::ChangeLog;
+pub use store::apply::changes::reader::{ChangeReader, ChangeSelection, Kept, WithoutValues};
 
 /// Pause between two looks whether changes are captured.
 const CAPTURE_PAUSE: Duration = Duration::from_millis(20);

@@ -52,6 +52,7 @@ pub use crate::read::reader::{Cancel, Clock, QueryOptions, Reader};
 pub use crate::system_tables::State;
 pub use crate::transfer::dump::Dump;
 pub use crate::transfer::stream::{DatabaseStream, Digest, Gathered, Incoming, Journal, Sent, SnapshotLimits};
+pub use crate::write::changes::EncodedGroup;
 pub use crate::write::execute::{Conclusion, Ran, RetryState, SavepointPolicy};
 pub use crate::write::script::ScriptEnd;
 pub use crate::write::transaction::{CONFLICT_CODE, TransactionEnd};

@@ -97,7 +97,7 @@ pub enum Error {
     },
     /// The entry that is to be skipped may have taken effect.
     #[error(
-        "entry {index} may have taken effect, and whoever sent it may have been told so: {}. Wait for these nodes; or skip it all the \
+        "entry {index} may have taken effect, and whoever sent it may have been told so: {}. Let it run, or skip it all the \
          same, with force: /quorlite/skip?index={index}&force",
         voters.join(", ")
     )]

@@ -16,9 +16,11 @@ use std::time::Duration;
 use command::changes::{Change, ChangeGroup, ChangeKind};
 use command::entry::SettingsChange;
 use command::request::{Cell, Kind, OutcomeKind, Statement, Value};
+use http::json::changes::View;
 use mutation::Mutation;
+use service::HeldMemory;
 use store::Node;
-use store::apply::changes::Kept;
+use store::apply::changes::reader::Kept;
 
 use crate::chance::Chance;
 use crate::machine::Running;
@@ -214,7 +216,9 @@ impl Copy {
             return Err(Stop::NotNow);
         }
         let mut reader = node.changes().read_after(self.index);
-        while let Some(kept) = reader.read_next().map_err(|error| Stop::Wrong(error.to_string()))? {
+        let (view, mut memory) = (View::all(), HeldMemory::default());
+        let unreadable = |error: std::io::Error| Stop::Wrong(error.to_string());
+        while let Some(kept) = reader.read_next(&view, &mut memory).map_err(unreadable)? {
             match kept {
                 Kept::Gap { .. } => return Err(Stop::Anew),
                 Kept::Group(group) if group.is_reset => return Err(Stop::Anew),

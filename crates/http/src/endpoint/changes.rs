@@ -149,16 +149,25 @@ impl Source for ChangeSource {
             let mut messages = Vec::new();
             let mut bytes = 0;
             while bytes < CHUNK_BYTES {
-                match self
-                    .reader
-                    .read_next()
-                    .map_err(|error| format!("read row changes: {error}"))?
-                {
-                    Some(Kept::Group(group)) => messages.extend(self.feed.messages(&group)),
-                    Some(Kept::Gap { from, to }) => messages.push(self.feed.gap(from, to)),
-                    None => break,
+                let mut memory = HeldMemory::default();
+                let more = match self.reader.read_next(&self.feed.view, &mut memory) {
+                    Ok(Some(Kept::Group(group))) => self.feed.messages(&group),
+                    Ok(Some(Kept::Gap { from, to })) => vec![self.feed.gap(from, to)],
+                    Ok(None) => break,
+                    // The client gets the messages before the error first.
+                    Err(_) if !messages.is_empty() => break,
+                    Err(error) => return Err(format!("read row changes: {error}")),
+                };
+                drop(memory);
+                if more.is_empty() {
+                    // Other tasks run meanwhile: there may be gigabytes of changes that this client does not see.
+                    match messages.is_empty() {
+                        true => tokio::task::yield_now().await,
+                        false => break,
+                    }
                 }
-                bytes = messages.iter().map(|message| message.json.len()).sum();
+                bytes += more.iter().map(|message| message.json.len()).sum::<usize>();
+                messages.extend(more);
             }
             if !messages.is_empty() {
                 return Ok(messages);

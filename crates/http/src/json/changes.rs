@@ -12,6 +12,7 @@ use base64::engine::general_purpose::STANDARD;
 use command::changes::{Change, ChangeGroup, ChangeKind};
 use command::request::Cell;
 use command::rows::CellRef;
+use service::changes::ChangeSelection;
 
 use crate::json::writer::{self, Pretty, Writer};
 
@@ -20,6 +21,12 @@ mod tests;
 
 /// Microseconds of a millisecond, in which timestamps are told.
 const MS_US: i64 = 1000;
+
+/// Bytes of JSON for a change without its names and values, at most, if it is a message of its own.
+const CHANGE_BYTES_MAX: usize = 256;
+
+/// Bytes of JSON for a number, at most.
+const NUMBER_BYTES_MAX: usize = 32;
 
 /// Selects the tables that a client sees.
 pub type TableFilter = Box<dyn Fn(&str) -> bool + Send + Sync>;
@@ -151,6 +158,49 @@ impl View {
             }
         }
         json.end_object();
+    }
+}
+
+impl ChangeSelection for View {
+    fn has_values(&self, table: &str) -> bool {
+        !self.row_ids_only && (self.tables)(table)
+    }
+
+    /// Returns twice the length of the JSON, which is copied once on its way out. Each row repeats the names of its table and
+    /// columns, so that short rows may have long JSON.
+    fn output_bytes(&self, group: &ChangeGroup) -> usize {
+        let string_bytes = |text: &String| writer::string_bytes_max(text.as_bytes());
+        let names: Vec<Option<(usize, usize)>> = (group.tables.iter())
+            .map(|table| {
+                let columns = table.columns.iter().map(|name| string_bytes(name) + ":,".len());
+                (self.tables)(&table.name).then(|| (string_bytes(&table.name), columns.sum()))
+            })
+            .collect();
+        let change_bytes = |change: &Change| {
+            if change.kind() == ChangeKind::Schema {
+                return CHANGE_BYTES_MAX + string_bytes(&change.sql);
+            }
+            let Some(Some((table, columns))) = names.get(change.table as usize) else {
+                return 0;
+            };
+            let rows = [&change.before, &change.after]
+                .into_iter()
+                .filter(|cells| !cells.is_empty());
+            let rows = rows.map(|cells| columns + cells.iter().map(cell_bytes_max).sum::<usize>());
+            CHANGE_BYTES_MAX + table + rows.sum::<usize>()
+        };
+        let bytes = group.changes.iter().map(change_bytes);
+        bytes.fold(0, usize::saturating_add).saturating_mul(2)
+    }
+}
+
+/// Returns the bytes that [`write_cell`] writes at most.
+fn cell_bytes_max(cell: &Cell) -> usize {
+    match cell.into() {
+        CellRef::Null => "null".len(),
+        CellRef::Integer(_) | CellRef::Real(_) => NUMBER_BYTES_MAX,
+        CellRef::Text(text) => writer::string_bytes_max(text),
+        CellRef::Blob(bytes) => bytes.len().div_ceil(3) * 4 + 2,
     }
 }
 

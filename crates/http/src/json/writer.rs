@@ -238,6 +238,15 @@ static ESCAPES: [u8; 256] = {
     table
 };
 
+/// Returns the bytes that [`push_string`] appends at most for `text`, which must be UTF-8.
+pub fn string_bytes_max(text: &[u8]) -> usize {
+    // The longest escapes are `\u0000` for one byte, and `\u2028` for three.
+    let bytes = text
+        .iter()
+        .map(|byte| [1, 6, 2][usize::from(ESCAPES[usize::from(*byte)])]);
+    bytes.sum::<usize>() + 2
+}
+
 /// Appends `text` as a JSON string, quotes included.
 pub fn push_string(out: &mut Vec<u8>, text: &[u8]) {
     out.reserve(text.len() + 2);

@@ -348,6 +348,73 @@ async fn the_change_feed_resumes_from_any_entry() {
     server.stop().await;
 }
 
+/// Returns the most memory that the node has had so far.
+fn peak_mib(server: &Server) -> u64 {
+    let status = std::fs::read_to_string(format!("/proc/{}/status", server.process_id())).unwrap();
+    let kib = status.lines().find_map(|line| line.strip_prefix("VmHWM:")).unwrap();
+    kib.trim_end_matches("kB").trim().parse::<u64>().unwrap() >> 10
+}
+
+#[tokio::test]
+async fn a_long_row_is_not_copied_for_those_who_do_not_read_it() {
+    let (_held, dir) = folder();
+    let server = Server::start(&dir, &[]).await;
+    server.say("/db/execute", CREATE).await;
+    let insert = r#"["INSERT INTO t(name) VALUES(zeroblob(60000000))"]"#;
+    server.say("/db/execute", insert).await;
+    let without_capture = peak_mib(&server);
+    let mut feed = Lines::open(&server, "/db/changes?values=false").await;
+    let mut live = Lines::open(&server, "/db/subscribe?q=SELECT+max(id)+FROM+t").await;
+    feed.next().await;
+    assert_eq!(live.next().await["rows"], json!([[1]]));
+    server.say("/db/execute", insert).await;
+    assert_eq!(feed.next().await["events"][0]["new_row_id"], 2);
+    assert_eq!(live.next().await["added"], json!([[2]]));
+    // SQLite itself makes one copy for its hook.
+    let with_capture = peak_mib(&server);
+    assert!(with_capture < without_capture + 100, "{with_capture} {without_capture}");
+}
+
+#[tokio::test]
+async fn changes_that_are_too_large_for_the_memory_wait_and_say_so() {
+    let (_held, dir) = folder();
+    let sink = Sink::start(Mood::Fine).await;
+    let config = config(dir.parent().unwrap(), &sink);
+    let server = Server::start(&dir, &["-cdc-config", &config]).await;
+    let mut feed = Lines::open(&server, "/db/changes?tables=wide").await;
+    let from = feed.next().await["through"].clone();
+    // Each row repeats the name of its column: 600 GB of JSON.
+    let create = format!("CREATE TABLE wide(\"{}\")", "<".repeat(1_000_000));
+    let rows = "WITH n(i) AS (SELECT 1 UNION ALL SELECT i+1 FROM n WHERE i<100000) INSERT INTO wide SELECT i FROM n";
+    server.say("/db/execute", CREATE).await;
+    let before = insert(&server, 1).await;
+    for sql in [&create, rows] {
+        server.say("/db/execute", &json!([sql]).to_string()).await;
+    }
+    let after = insert(&server, 1).await;
+
+    let refusal = "more memory than this node has left for reads";
+    assert!(feed.next().await["schema"].is_u64() && feed.next().await["schema"].is_u64());
+    let ended = feed.next().await;
+    assert!(ended["error"].as_str().unwrap().contains(refusal), "{ended}");
+    let status = "/status?key=cdc.last_error";
+    server.until(status, |answer| answer.body.contains(refusal)).await;
+    assert_eq!(first_arrivals(&sink), before);
+
+    for (selection, events) in [("values=false", 100_000), ("tables=t", 1)] {
+        let mut feed = Lines::open(&server, &format!("/db/changes?from={from}&{selection}")).await;
+        let mut most = 0;
+        loop {
+            let message = feed.next().await;
+            most = most.max(message["events"].as_array().map_or(0, Vec::len));
+            if message["index"] == after[0] {
+                break;
+            }
+        }
+        assert_eq!(most, events, "{selection}");
+    }
+}
+
 #[tokio::test]
 async fn a_browser_comes_again_when_there_is_no_leader() {
     let (_held, dir) = folder();

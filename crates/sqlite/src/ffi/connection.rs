@@ -19,14 +19,15 @@ use std::sync::atomic::Ordering::Relaxed;
 use std::sync::{Arc, OnceLock};
 use std::{ptr, slice};
 
-use command::changes::{Change, ChangeKind};
-use command::request::{Cell, Value};
+use command::changes::{ChangeKind, ChangeRef};
+use command::rows::CellRef;
 use rusqlite::{Connection, DEFAULT_NAME, LoadExtensionGuard, ffi};
 
 use crate::disk::{self, Failure};
 use crate::error::{self, Error};
 use crate::ffi::file::{self, INDEX_REGION_BYTES, WalState};
 use crate::limits;
+use crate::write::changes::{self, RowChanges};
 use crate::write::engine::Context;
 
 /// Progress of a checkpoint.
@@ -157,56 +158,57 @@ unsafe extern "C" fn on_change(
                 && !context.dropped.is_watched()
                 && CStr::from_ptr(database) == c"main"
                 && ffi::sqlite3_preupdate_blobwrite(db) < 0;
-            if is_captured {
-                let table = CStr::from_ptr(table).to_bytes();
-                context
-                    .row_changes
-                    .add_row(table, || row_change(db, operation, (old_row_id, new_row_id)));
+            let table = CStr::from_ptr(table).to_bytes();
+            if is_captured && changes::is_captured(table) {
+                capture_row(db, &context.row_changes, operation, table, (old_row_id, new_row_id));
             }
         });
     }
 }
 
-/// Returns the change of the row that changes, without its table.
+/// Adds the change of the row that changes to `row_changes`.
 ///
 /// # Safety
 ///
 /// Called within a preupdate hook of `db`, with its operation and rowids.
-unsafe fn row_change(db: *mut ffi::sqlite3, operation: c_int, (old_row_id, new_row_id): (i64, i64)) -> Change {
-    // SAFETY: promised by the caller.
+unsafe fn capture_row(
+    db: *mut ffi::sqlite3,
+    row_changes: &RowChanges,
+    operation: c_int,
+    table: &[u8],
+    (old_row_id, new_row_id): (i64, i64),
+) {
+    let mut change = ChangeRef {
+        kind: match operation {
+            ffi::SQLITE_INSERT => ChangeKind::Insert,
+            ffi::SQLITE_DELETE => ChangeKind::Delete,
+            _ => ChangeKind::Update,
+        },
+        ..ChangeRef::default()
+    };
+    let (before, after);
+    // SAFETY: promised by the caller. The cells are gone when this function returns.
     unsafe {
-        match operation {
-            ffi::SQLITE_INSERT => Change {
-                kind: ChangeKind::Insert.into(),
-                new_row_id,
-                after: row_cells(db, ffi::sqlite3_preupdate_new),
-                ..Change::default()
-            },
-            ffi::SQLITE_DELETE => Change {
-                kind: ChangeKind::Delete.into(),
-                old_row_id,
-                before: row_cells(db, ffi::sqlite3_preupdate_old),
-                ..Change::default()
-            },
-            _ => Change {
-                kind: ChangeKind::Update.into(),
-                old_row_id,
-                new_row_id,
-                before: row_cells(db, ffi::sqlite3_preupdate_old),
-                after: row_cells(db, ffi::sqlite3_preupdate_new),
-                ..Change::default()
-            },
+        if change.kind != ChangeKind::Insert {
+            before = row_cells(db, ffi::sqlite3_preupdate_old);
+            (change.old_row_id, change.before) = (old_row_id, &before);
+        }
+        if change.kind != ChangeKind::Delete {
+            after = row_cells(db, ffi::sqlite3_preupdate_new);
+            (change.new_row_id, change.after) = (new_row_id, &after);
         }
     }
+    row_changes.add_row(table, change);
 }
 
 /// Returns the stored values of the row that changes.
 ///
 /// # Safety
 ///
-/// Called within a preupdate hook of `db`, with one of its functions that has such a row.
-unsafe fn row_cells(db: *mut ffi::sqlite3, values: Values) -> Vec<Cell> {
-    // SAFETY: promised by the caller; each value is copied before the next call.
+/// Called within a preupdate hook of `db`, with one of its functions that has such a row. The cells must not outlive the hook.
+unsafe fn row_cells<'hook>(db: *mut ffi::sqlite3, values: Values) -> Vec<CellRef<'hook>> {
+    // SAFETY: promised by the caller. SQLite has a value of its own for each column, until the hook returns
+    // (sqlite.org/c3ref/preupdate_blobwrite.html).
     unsafe {
         let count = ffi::sqlite3_preupdate_count(db);
         let mut cells = Vec::with_capacity(usize::try_from(count).unwrap_or(0));
@@ -215,39 +217,33 @@ unsafe fn row_cells(db: *mut ffi::sqlite3, values: Values) -> Vec<Cell> {
             match values(db, column, &raw mut value) {
                 // A generated column that is not stored.
                 ffi::SQLITE_RANGE => {}
-                ffi::SQLITE_OK if !value.is_null() => cells.push(Cell { value: copied(value) }),
-                _ => cells.push(Cell { value: None }),
+                ffi::SQLITE_OK if !value.is_null() => cells.push(borrowed(value)),
+                _ => cells.push(CellRef::Null),
             }
         }
         cells
     }
 }
 
-/// Copies a value; `None` is NULL.
+/// Borrows a value.
 ///
 /// # Safety
 ///
-/// `value` is a value that SQLite shows, and that no other thread uses.
-unsafe fn copied(value: *mut ffi::sqlite3_value) -> Option<Value> {
+/// `value` is a value that SQLite shows, and that is neither converted nor freed while the cell lives.
+unsafe fn borrowed<'v>(value: *mut ffi::sqlite3_value) -> CellRef<'v> {
     // SAFETY: promised by the caller. Lengths are asked after the pointers, as SQLite demands.
     unsafe {
         let bytes = |start: *const u8| match usize::try_from(ffi::sqlite3_value_bytes(value)) {
             Ok(length) if length > 0 && !start.is_null() => slice::from_raw_parts(start, length),
             _ => &[],
         };
-        Some(match ffi::sqlite3_value_type(value) {
-            ffi::SQLITE_INTEGER => Value::Integer(ffi::sqlite3_value_int64(value)),
-            ffi::SQLITE_FLOAT => Value::Real(ffi::sqlite3_value_double(value)),
-            ffi::SQLITE_TEXT => {
-                let text = bytes(ffi::sqlite3_value_text(value));
-                Value::Text(String::from_utf8_lossy(text).into_owned())
-            }
-            ffi::SQLITE_BLOB => {
-                let blob = bytes(ffi::sqlite3_value_blob(value).cast::<u8>());
-                Value::Blob(blob.to_vec().into())
-            }
-            _ => return None,
-        })
+        match ffi::sqlite3_value_type(value) {
+            ffi::SQLITE_INTEGER => CellRef::Integer(ffi::sqlite3_value_int64(value)),
+            ffi::SQLITE_FLOAT => CellRef::Real(ffi::sqlite3_value_double(value)),
+            ffi::SQLITE_TEXT => CellRef::Text(bytes(ffi::sqlite3_value_text(value))),
+            ffi::SQLITE_BLOB => CellRef::Blob(bytes(ffi::sqlite3_value_blob(value).cast::<u8>())),
+            _ => CellRef::Null,
+        }
     }
 }
 

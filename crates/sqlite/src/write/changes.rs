@@ -10,13 +10,15 @@
 //! a table, which takes more steps of the budget.
 
 use std::collections::HashMap;
-use std::io::{self, Write};
+use std::io::{self, Read};
+use std::iter;
+use std::ops::Range;
 use std::os::unix::fs::FileExt;
 use std::path::{Path, PathBuf};
 use std::sync::atomic::AtomicBool;
 use std::sync::atomic::Ordering::Relaxed;
 
-use command::changes::{Change, ChangeGroup, ChangeKind, ChangedTable};
+use command::changes::{ChangeGroup, ChangeKind, ChangeRef, ChangedTable};
 use command::fault;
 use command::rows::CellRef;
 use command::sql;
@@ -28,7 +30,6 @@ use crate::error::Error;
 use crate::system_tables;
 use crate::write::engine::{Engine, StatementFlags};
 use crate::write::execute::{Answer, Entry, Failed};
-use crate::write::values::owned_cell;
 
 #[cfg(test)]
 mod tests;
@@ -44,6 +45,9 @@ const LAST_OBJECT: &str = "SELECT coalesce(max(rowid), 0) FROM sqlite_schema";
 
 /// The table that was created after a row of the schema.
 const NEW_TABLE: &str = "SELECT name, sql FROM sqlite_schema WHERE rowid>?1";
+
+/// A reader of the bytes of a [`ChangeGroup`], whose limit is their number. A group with a long row is never in memory as a whole.
+pub type EncodedGroup<'g> = io::Take<&'g mut dyn Read>;
 
 /// The changes of the running entry, which the writer shares with SQLite's hook.
 #[derive(Default)]
@@ -95,20 +99,11 @@ impl RowChanges {
         self.is_on.store(is_on, Relaxed);
     }
 
-    /// Adds the change of a row of `table`. SQLite's own tables, ours and those of `quorlite run` are left out.
-    pub(crate) fn add_row(&self, table: &[u8], change: impl FnOnce() -> Change) {
-        let is_internal = table
-            .get(..7)
-            .is_some_and(|start| start.eq_ignore_ascii_case(b"sqlite_"));
-        if is_internal || std::str::from_utf8(table).is_ok_and(system_tables::is_application_table) {
-            return;
-        }
+    /// Adds the change of a row of `table`, for which [`is_captured`] is true.
+    pub(crate) fn add_row(&self, table: &[u8], change: ChangeRef<'_>) {
         let mut captured = self.captured.lock();
-        let place = captured.place(table);
-        captured.append(&Change {
-            table: place,
-            ..change()
-        });
+        let table = captured.place(table);
+        captured.append(&ChangeRef { table, ..change });
     }
 
     /// Adds a change of the schema by the statement `sql`.
@@ -117,10 +112,10 @@ impl RowChanges {
             return;
         }
         let sql = sql.trim_matches(|c: char| c.is_whitespace() || c == ';' || c == '\0');
-        self.captured.lock().append(&Change {
-            kind: ChangeKind::Schema.into(),
-            sql: sql.to_owned(),
-            ..Change::default()
+        self.captured.lock().append(&ChangeRef {
+            kind: ChangeKind::Schema,
+            sql,
+            ..ChangeRef::default()
         });
     }
 
@@ -213,33 +208,42 @@ impl RowChanges {
     ///
     /// # Errors
     ///
-    /// The reason why changes were lost, such as a full disk. None of the others count then.
-    pub(crate) fn take(&self, index: u64, clock_us: i64, mut take: impl FnMut(&[u8])) -> io::Result<()> {
+    /// The reason why changes were lost, such as a full disk, or an error of `take`. None of the others count then.
+    pub(crate) fn take(
+        &self,
+        index: u64,
+        clock_us: i64,
+        mut take: impl FnMut(EncodedGroup<'_>) -> io::Result<()>,
+    ) -> io::Result<()> {
         let mut captured = self.captured.lock();
-        if let Some(failure) = captured.failure.take() {
-            captured.clear();
-            return Err(failure);
-        }
-        let parts = captured.spool.parts();
-        let mut group = Vec::new();
-        for part in 0..parts {
-            group.clear();
-            let head = ChangeGroup {
-                index,
-                clock_us,
-                has_more: part + 1 < parts,
-                ..ChangeGroup::default()
-            };
-            head.encode(&mut group).map_err(io::Error::other)?;
-            for table in &captured.tables {
-                group.extend_from_slice(table.encoded.as_deref().unwrap_or_default());
-            }
-            captured.spool.read(part, &mut group)?;
-            take(&group);
-        }
+        let failure = captured.failure.take().map_or(Ok(()), Err);
+        let taken = failure.and_then(|()| {
+            captured.spool.parts().try_for_each(|part| {
+                let head = ChangeGroup {
+                    index,
+                    clock_us,
+                    has_more: part.bytes.end < captured.spool.len(),
+                    ..ChangeGroup::default()
+                };
+                let mut head = head.encode_to_vec();
+                for table in &captured.tables {
+                    head.extend_from_slice(table.encoded.as_deref().unwrap_or_default());
+                }
+                let length = head.len() as u64 + part.bytes.end - part.bytes.start;
+                take(Read::take(&mut head.as_slice().chain(part), length))
+            })
+        });
         captured.clear();
-        Ok(())
+        taken
     }
+}
+
+/// Checks whether the changes of `table` are captured. SQLite's own tables, ours and those of `quorlite run` are left out.
+pub(crate) fn is_captured(table: &[u8]) -> bool {
+    let is_internal = table
+        .get(..7)
+        .is_some_and(|start| start.eq_ignore_ascii_case(b"sqlite_"));
+    !is_internal && !std::str::from_utf8(table).is_ok_and(system_tables::is_application_table)
 }
 
 impl Captured {
@@ -257,7 +261,7 @@ impl Captured {
         place as u32
     }
 
-    fn append(&mut self, change: &Change) {
+    fn append(&mut self, change: &ChangeRef<'_>) {
         if self.failure.is_none()
             && let Err(error) = self.spool.append(change, &self.folder)
         {
@@ -363,18 +367,21 @@ impl Engine<'_> {
                 }
             })?;
             // `IF NOT EXISTS` may have done nothing.
-            let Some(table) = table else { return Ok(()) };
+            let Some(table) = table.filter(|table| is_captured(table.as_bytes())) else {
+                return Ok(());
+            };
             let rows = format!("SELECT * FROM main.\"{}\"", table.replace('"', "\"\""));
             // Counted, since a column may have the name `rowid`.
             let mut new_row_id = 0;
             system_tables::visit(cached_connection, &rows, &[], |row| {
                 new_row_id += 1;
-                row_changes.add_row(table.as_bytes(), || Change {
-                    kind: ChangeKind::Insert.into(),
+                let change = ChangeRef {
+                    kind: ChangeKind::Insert,
                     new_row_id,
-                    after: row.iter().map(owned_cell).collect(),
-                    ..Change::default()
-                });
+                    after: row,
+                    ..ChangeRef::default()
+                };
+                row_changes.add_row(table.as_bytes(), change);
             })
         })?;
         self.settle_changes(false)
@@ -397,69 +404,98 @@ impl Entry<'_> {
     }
 }
 
-/// Encoded changes: the last ones in memory, those before in a file.
+/// Encoded changes: the last bytes in memory, those before in a file.
 #[derive(Default)]
 struct Spool {
+    /// Never more than [`PART_BYTES`].
     memory: Vec<u8>,
     file: Option<TemporaryFile>,
-    /// Ends of the parts in the file.
+    file_len: u64,
+    /// Ends of the parts that are full.
     cuts: Vec<u64>,
 }
 
 impl Spool {
-    fn file_len(&self) -> u64 {
-        self.cuts.last().copied().unwrap_or(0)
-    }
-
     fn len(&self) -> u64 {
-        self.file_len() + self.memory.len() as u64
+        self.file_len + self.memory.len() as u64
     }
 
-    fn append(&mut self, change: &Change, folder: &Path) -> io::Result<()> {
-        ChangeGroup::encode_change(change, &mut self.memory);
-        if self.memory.len() < PART_BYTES {
+    fn append(&mut self, change: &ChangeRef<'_>, folder: &Path) -> io::Result<()> {
+        let mut written = Ok(());
+        change.encode(&mut |piece| {
+            if written.is_ok() {
+                written = self.write(piece, folder);
+            }
+        });
+        if self.len() - self.cuts.last().unwrap_or(&0) >= PART_BYTES as u64 {
+            self.cuts.push(self.len());
+        }
+        written
+    }
+
+    fn write(&mut self, piece: &[u8], folder: &Path) -> io::Result<()> {
+        if self.memory.len() + piece.len() <= PART_BYTES {
+            self.memory.extend_from_slice(piece);
             return Ok(());
         }
         let end = self.len();
-        if self.file.is_none() {
-            self.file = Some(disk::nameless_file(folder)?);
-        }
-        if let Some(file) = &self.file {
-            file.write_all_at(&self.memory, self.file_len())?;
-        }
+        let file = match &self.file {
+            Some(file) => file,
+            None => self.file.insert(disk::nameless_file(folder)?),
+        };
+        file.write_all_at(&self.memory, self.file_len)?;
+        file.write_all_at(piece, end)?;
         self.memory.clear();
-        self.cuts.push(end);
+        self.file_len = end + piece.len() as u64;
         Ok(())
     }
 
     /// Cuts the changes to `length` bytes, which must be the end of a change.
     fn truncate(&mut self, length: u64) {
-        let in_file = self.file_len();
-        if length >= in_file {
-            self.memory.truncate((length - in_file) as usize);
+        self.cuts.retain(|cut| *cut <= length);
+        if length >= self.file_len {
+            self.memory.truncate((length - self.file_len) as usize);
             return;
         }
         self.memory = Vec::new();
-        self.cuts.retain(|cut| *cut < length);
-        if length > 0 {
-            self.cuts.push(length);
-        } else {
+        self.file_len = length;
+        if length == 0 {
             self.file = None;
         }
     }
 
-    fn parts(&self) -> usize {
-        self.cuts.len() + usize::from(!self.memory.is_empty())
+    /// Returns the parts, none of which is empty.
+    fn parts(&self) -> impl Iterator<Item = Part<'_>> {
+        let starts = iter::once(0).chain(self.cuts.iter().copied());
+        let ends = self.cuts.iter().copied().chain([self.len()]);
+        let parts = starts.zip(ends).filter(|(start, end)| start < end);
+        parts.map(|(start, end)| Part {
+            spool: self,
+            bytes: start..end,
+        })
     }
+}
 
-    /// Appends the changes of a part to `group`.
-    fn read(&self, part: usize, group: &mut Vec<u8>) -> io::Result<()> {
-        let (Some(end), Some(file)) = (self.cuts.get(part), &self.file) else {
-            return group.write_all(&self.memory);
+/// A reader of the changes that form one group.
+struct Part<'s> {
+    spool: &'s Spool,
+    /// The places of the bytes that are still to be read.
+    bytes: Range<u64>,
+}
+
+impl Read for Part<'_> {
+    fn read(&mut self, buffer: &mut [u8]) -> io::Result<usize> {
+        let (spool, Range { start, end }) = (self.spool, self.bytes.clone());
+        let count = match &spool.file {
+            Some(file) if start < spool.file_len => {
+                let count = buffer.len().min((end.min(spool.file_len) - start) as usize);
+                file.read_exact_at(&mut buffer[..count], start)?;
+                count
+            }
+            _ if start == end => 0,
+            _ => (&spool.memory[(start - spool.file_len) as usize..(end - spool.file_len) as usize]).read(buffer)?,
         };
-        let start = part.checked_sub(1).map_or(0, |before| self.cuts[before]);
-        let head = group.len();
-        group.resize(head + (end - start) as usize, 0);
-        file.read_exact_at(&mut group[head..], start)
+        self.bytes.start += count as u64;
+        Ok(count)
     }
 }

@@ -265,7 +265,7 @@ fn memory_bytes(cell: &CellRef<'_>) -> u64 {
     bytes + CELL_OVERHEAD_BYTES
 }
 
-pub(super) fn owned_cell(cell: &CellRef<'_>) -> Cell {
+fn owned_cell(cell: &CellRef<'_>) -> Cell {
     let value = match *cell {
         CellRef::Null => None,
         CellRef::Integer(value) => Some(Value::Integer(value)),

@@ -36,6 +36,7 @@ use crate::system_tables::{self, Found, State};
 use crate::wal::{self, LastClosed, Wal};
 use crate::write::authorizer::{self, Setting, Settings};
 use crate::write::budget::STEPS_PER_TICK;
+use crate::write::changes::EncodedGroup;
 use crate::write::engine::{Context, Engine, StatementFlags};
 use crate::write::execute::{Conclusion, EffectHash, Entry, Ran, RetryState, SavepointPolicy};
 use crate::write::script::{ScriptEnd, ScriptRun};
@@ -198,8 +199,8 @@ impl Writer {
     ///
     /// # Errors
     ///
-    /// The reason why changes were lost. The entry itself is not affected.
-    pub fn take_changes(&self, index: u64, take: impl FnMut(&[u8])) -> io::Result<()> {
+    /// The reason why changes were lost, or an error of `take`. The entry itself is not affected.
+    pub fn take_changes(&self, index: u64, take: impl FnMut(EncodedGroup<'_>) -> io::Result<()>) -> io::Result<()> {
         match self.context.row_changes.is_on() {
             true => self.context.row_changes.take(index, self.state.clock_us, take),
             false => Ok(()),

@@ -3,7 +3,7 @@
 //! ```text
 //!  DATA_DIR/cdc/00000000000000000812.changes     everything after entry 812
 //!  ┌────────┬────────────────────────────┬────────────────────────────┬───
-//!  │ header │ length │ hash │ ChangeGroup │ length │ hash │ ChangeGroup │ …
+//!  │ header │ length │ ChangeGroup │ hash │ length │ ChangeGroup │ hash │ …
 //!  └────────┴────────────────────────────┴────────────────────────────┴───
 //! ```
 //!
@@ -20,7 +20,7 @@
 
 use std::collections::VecDeque;
 use std::fs::{self, File};
-use std::io::{self, ErrorKind};
+use std::io::{self, ErrorKind, Read};
 use std::os::unix::fs::FileExt;
 use std::path::{Path, PathBuf};
 use std::sync::Arc;
@@ -31,12 +31,16 @@ use command::changes::ChangeGroup;
 use command::entry::Settings;
 use parking_lot::Mutex;
 use prost::Message;
+use sqlite::EncodedGroup;
 use tokio::sync::watch;
 use tracing::{info, warn};
-use xxhash_rust::xxh3::xxh3_64;
+use xxhash_rust::xxh3::{Xxh3, xxh3_64};
 
 use crate::apply::Applier;
+use crate::apply::changes::frames::Frames;
 
+mod frames;
+pub mod reader;
 pub(crate) mod transfer;
 
 /// The folder below the data directory.
@@ -51,12 +55,9 @@ const SEGMENT_BYTES: u64 = 16 * 1024 * 1024;
 const SEGMENTS_MIN: u32 = 8;
 /// Bytes of a batch that are kept in memory before they are written.
 const STAGED_BYTES: usize = 1024 * 1024;
-/// Bytes that a reader takes from a file at a time.
-const READ_BYTES: usize = 256 * 1024;
 
-const MAGIC: &[u8; 8] = b"QLCHANG1";
+const MAGIC: &[u8; 8] = b"QLCHANG2";
 const HEADER_BYTES: usize = 48;
-const FRAME_BYTES: usize = 8;
 
 /// Limits after which changes are removed.
 #[derive(Clone, Copy, Debug)]
@@ -208,18 +209,6 @@ impl ChangeLog {
         (log, writer)
     }
 
-    /// Returns a reader of all changes after entry `after`.
-    pub fn read_after(&self, after: u64) -> ChangeReader {
-        ChangeReader {
-            log: self.clone(),
-            through: self.0.through.subscribe(),
-            position: after,
-            pending: VecDeque::new(),
-            read_through: after,
-            open: None,
-        }
-    }
-
     /// Returns the entry after which the kept changes begin; 0 if there are none.
     pub fn begins_after(&self) -> u64 {
         self.0.segments.lock().front().map_or(0, |first| first.after)
@@ -245,15 +234,9 @@ impl ChangeLog {
             .filter(|segment| segment.through > after)
         {
             let file = File::open(segment.path(&self.0.folder))?;
-            let mut place = HEADER_BYTES as u64;
-            while place < segment.bytes {
-                let (groups, next) = read_groups(&file, place, segment.bytes)?;
-                if groups.is_empty() {
-                    break;
-                }
-                let is_counted = |group: &ChangeGroup| group.index > after && !group.has_more && !is_empty(group);
-                count += groups.iter().filter(|(group, _)| is_counted(group)).count() as u64;
-                place = next;
+            let mut frames = Frames::new(file, HEADER_BYTES as u64..segment.bytes);
+            while let Some((group, has_content)) = frames.read_head()? {
+                count += u64::from(group.index > after && !group.has_more && has_content);
             }
         }
         Ok(count)
@@ -380,69 +363,26 @@ fn find_segments(folder: &Path, applied: u64) -> io::Result<VecDeque<Segment>> {
     if let Some(last) = segments.back_mut() {
         let path = last.path(folder);
         let file = File::options().read(true).write(true).open(&path)?;
-        find_end(last, &file, applied)?;
+        find_end(last, file.try_clone()?, applied)?;
         file.set_len(last.bytes)?;
     }
     Ok(segments)
 }
 
 /// Finds the end of the last file: that of the last whole entry through `applied`.
-fn find_end(segment: &mut Segment, file: &File, applied: u64) -> io::Result<()> {
-    let length = segment.bytes;
-    let mut end = HEADER_BYTES as u64;
-    segment.bytes = end;
-    while end < length {
-        let (groups, next) = read_groups(file, end, length)?;
-        if groups.is_empty() {
-            break;
+fn find_end(segment: &mut Segment, file: File, applied: u64) -> io::Result<()> {
+    let mut frames = Frames::new(file, HEADER_BYTES as u64..segment.bytes);
+    segment.bytes = frames.place();
+    while let Some((group, has_content)) = frames.read_head()?
+        && group.index <= applied
+    {
+        if !group.has_more {
+            segment.through = group.index;
+            segment.bytes = frames.place();
+            segment.groups += u64::from(has_content);
         }
-        for (group, after) in groups {
-            if group.index > applied {
-                return Ok(());
-            }
-            if !group.has_more {
-                segment.through = group.index;
-                segment.bytes = after;
-                segment.groups += u64::from(!is_empty(&group));
-            }
-        }
-        end = next;
     }
     Ok(())
-}
-
-fn is_empty(group: &ChangeGroup) -> bool {
-    group.changes.is_empty() && !group.is_reset
-}
-
-/// Reads some groups from `start` on, which is below `end`. Returns them with the place after each, and the place where
-/// to go on. There are none if the next one is damaged or incomplete.
-fn read_groups(file: &File, start: u64, end: u64) -> io::Result<(Vec<(ChangeGroup, u64)>, u64)> {
-    let mut buffer = vec![0; READ_BYTES.min((end - start) as usize)];
-    file.read_exact_at(&mut buffer, start)?;
-    let mut groups = Vec::new();
-    let mut place = 0;
-    while let Some(frame) = buffer.get(place..place + FRAME_BYTES) {
-        let word = |at: usize| u32::from_le_bytes([frame[at], frame[at + 1], frame[at + 2], frame[at + 3]]);
-        let (length, hash) = (word(0) as usize, word(4));
-        let next = place + FRAME_BYTES + length;
-        if next > buffer.len() {
-            if place > 0 || start + next as u64 > end {
-                break;
-            }
-            let read = buffer.len();
-            buffer.resize(next, 0);
-            file.read_exact_at(&mut buffer[read..], start + read as u64)?;
-        }
-        let bytes = &buffer[place + FRAME_BYTES..next];
-        if xxh3_64(bytes) as u32 != hash {
-            break;
-        }
-        let Ok(group) = ChangeGroup::decode(bytes) else { break };
-        groups.push((group, start + next as u64));
-        place = next;
-    }
-    Ok((groups, start + place as u64))
 }
 
 /// The end of a [`ChangeLog`] to which apply writes.
@@ -484,20 +424,47 @@ impl ChangeWriter {
         Ok(())
     }
 
-    /// Adds an encoded group of entry `index` to the transaction that follows on entry `applied`.
-    fn add(&mut self, (applied, clock_us): (u64, i64), index: u64, group: &[u8]) {
+    /// Adds a group of entry `index` to the transaction. `before` is the index and the time of the entry before that transaction.
+    ///
+    /// # Errors
+    ///
+    /// Those of `group`. A part of it may have been added: the caller must call [`Self::fail`].
+    fn add(&mut self, before: (u64, i64), index: u64, mut group: EncodedGroup<'_>) -> io::Result<()> {
         if self.is_lost {
-            return;
+            return Ok(());
         }
-        self.staged.extend_from_slice(&(group.len() as u32).to_le_bytes());
-        self.staged.extend_from_slice(&(xxh3_64(group) as u32).to_le_bytes());
-        self.staged.extend_from_slice(group);
+        let length = u32::try_from(group.limit()).map_err(|_| io::Error::other("a row has more than 4 GiB"))?;
+        self.staged.extend_from_slice(&length.to_le_bytes());
+        let mut hash = Xxh3::new();
+        while group.limit() > 0 {
+            let start = self.staged.len();
+            self.staged.resize(start + STAGED_BYTES.min(group.limit() as usize), 0);
+            group.read_exact(&mut self.staged[start..])?;
+            hash.update(&self.staged[start..]);
+            if self.staged.len() >= STAGED_BYTES {
+                self.write(before);
+            }
+            if self.is_lost {
+                return Ok(());
+            }
+        }
+        self.staged.extend_from_slice(&(hash.digest() as u32).to_le_bytes());
         if self.last_group != index {
             self.groups += 1;
             self.last_group = index;
         }
-        if self.staged.len() >= STAGED_BYTES {
-            self.write((applied, clock_us));
+        Ok(())
+    }
+
+    /// Adds a group without changes, like [`Self::add`].
+    fn add_head(&mut self, before: (u64, i64), group: &ChangeGroup) {
+        let bytes = group.encode_to_vec();
+        if let Err(error) = self.add(
+            before,
+            group.index,
+            Read::take(&mut bytes.as_slice(), bytes.len() as u64),
+        ) {
+            self.fail(&error);
         }
     }
 
@@ -509,7 +476,7 @@ impl ChangeWriter {
                 index: through,
                 ..ChangeGroup::default()
             };
-            self.add(before, through, &end.encode_to_vec());
+            self.add_head(before, &end);
             self.groups = groups;
         }
         self.write(before);
@@ -622,128 +589,6 @@ impl ChangeWriter {
     }
 }
 
-/// A part of the stream of changes.
-#[derive(Clone, Debug, PartialEq)]
-pub enum Kept {
-    /// The changes of an entry, or a part of them.
-    Group(ChangeGroup),
-    /// The changes of these entries are not kept any more.
-    Gap {
-        /// The first of the entries.
-        from: u64,
-        /// The last one.
-        to: u64,
-    },
-}
-
-/// Reads the kept changes in their order, and follows the new ones.
-pub struct ChangeReader {
-    log: ChangeLog,
-    through: watch::Receiver<u64>,
-    /// The last entry of which everything was returned.
-    position: u64,
-    /// Changes that were read and not returned, each with the position after it.
-    pending: VecDeque<(Kept, u64)>,
-    /// The last entry of which everything was read.
-    read_through: u64,
-    /// The file that is being read: `after` and `takeover` of its segment, and the place in it.
-    open: Option<((u64, u32), File, u64)>,
-}
-
-impl ChangeReader {
-    /// Returns the last entry of which everything was returned.
-    pub fn position(&self) -> u64 {
-        self.position
-    }
-
-    /// Waits until there is more to read. Never returns once the node has closed.
-    pub async fn wait(&mut self) {
-        let read_through = self.read_through;
-        if self.through.wait_for(|through| *through > read_through).await.is_err() {
-            std::future::pending::<()>().await;
-        }
-    }
-
-    /// Returns the next changes, or `None` if everything was returned. Reads a piece of a file now and then, which may
-    /// have to come from the disk.
-    ///
-    /// # Errors
-    ///
-    /// Those of the disk.
-    pub fn read_next(&mut self) -> io::Result<Option<Kept>> {
-        while self.pending.is_empty() {
-            if !self.read()? {
-                self.position = self.read_through;
-                return Ok(None);
-            }
-        }
-        let next = self.pending.pop_front();
-        Ok(next.map(|(kept, position)| {
-            self.position = position;
-            kept
-        }))
-    }
-
-    /// Reads the next piece. Returns false if there is none.
-    fn read(&mut self) -> io::Result<bool> {
-        let (segment, next) = {
-            let segments = self.log.0.segments.lock();
-            let place = segments.iter().rposition(|segment| segment.after <= self.read_through);
-            let next = segments.get(place.map_or(0, |place| place + 1)).copied();
-            (place.map(|place| segments[place]), next)
-        };
-        match (segment, next) {
-            (Some(segment), _) if segment.through > self.read_through => {
-                self.read_segment(&segment)?;
-                Ok(true)
-            }
-            (_, Some(next)) if next.after > self.read_through => {
-                self.add_gap(next.after);
-                Ok(true)
-            }
-            (_, _) => Ok(false),
-        }
-    }
-
-    fn add_gap(&mut self, to: u64) {
-        let from = self.read_through + 1;
-        self.pending.push_back((Kept::Gap { from, to }, to));
-        self.read_through = to;
-    }
-
-    fn read_segment(&mut self, segment: &Segment) -> io::Result<()> {
-        let name = (segment.after, segment.takeover);
-        if self.open.as_ref().is_none_or(|(open, ..)| *open != name) {
-            let file = File::open(segment.path(&self.log.0.folder))?;
-            self.open = Some((name, file, HEADER_BYTES as u64));
-        }
-        let Some((_, file, place)) = &mut self.open else {
-            return Ok(());
-        };
-        let (groups, next) = match *place < segment.bytes {
-            true => read_groups(file, *place, segment.bytes)?,
-            false => (Vec::new(), *place),
-        };
-        *place = next;
-        if groups.is_empty() {
-            warn!(file = %segment.path(&self.log.0.folder).display(), "row changes are damaged");
-            self.add_gap(segment.through);
-        }
-        for (group, _) in groups {
-            if group.index <= self.read_through || group.index > segment.through {
-                continue;
-            }
-            if !group.has_more {
-                self.read_through = group.index;
-            }
-            if !is_empty(&group) {
-                self.pending.push_back((Kept::Group(group), self.read_through));
-            }
-        }
-        Ok(())
-    }
-}
-
 impl Applier {
     /// Writes captured changes to `changes` from now on.
     pub(crate) fn keep_changes(&mut self, changes: ChangeWriter) {
@@ -780,7 +625,7 @@ impl Applier {
         let Some(open) = &self.open else { return };
         let Some(changes) = &mut self.changes else {
             // The past states of an archive have no readers, but take as many steps.
-            open.writer.take_changes(next, |_| ()).ok();
+            open.writer.take_changes(next, |_| Ok(())).ok();
             return;
         };
         let index = |at: Option<command::Position>| at.map_or(0, |at| at.index);
@@ -856,7 +701,7 @@ impl Applier {
             is_reset: true,
             ..ChangeGroup::default()
         };
-        changes.add((before, clock_us), index, &reset.encode_to_vec());
+        changes.add_head((before, clock_us), &reset);
         changes.finish((before, clock_us), index);
         changes.publish(index);
         info!(index, "the stream of row changes begins anew");

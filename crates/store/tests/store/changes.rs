@@ -2,8 +2,9 @@
 #![expect(clippy::expect_used, reason = "a test's own scaffolding may fail the test")]
 
 use command::entry::SettingsChange;
+use sqlite::limits::HeldMemory;
 use store::Node;
-use store::apply::changes::Kept;
+use store::apply::changes::reader::{Kept, WithoutValues};
 
 use crate::support::{Cluster, PATIENCE, reopen, succeed, until};
 
@@ -11,7 +12,10 @@ use crate::support::{Cluster, PATIENCE, reopen, succeed, until};
 fn kept(node: &Node, after: u64) -> (Vec<u64>, Vec<(u64, u64)>) {
     let mut reader = node.changes().read_after(after);
     let (mut indexes, mut gaps) = (Vec::new(), Vec::new());
-    while let Some(kept) = reader.read_next().expect("readable") {
+    while let Some(kept) = reader
+        .read_next(&WithoutValues, &mut HeldMemory::default())
+        .expect("readable")
+    {
         match kept {
             Kept::Group(group) => indexes.push(group.index),
             Kept::Gap { from, to } => gaps.push((from, to)),

@@ -2,6 +2,7 @@
 
 use command::changes::{Change, ChangeGroup, ChangeKind, ChangedTable};
 use command::request::{Cell, Value};
+use service::changes::ChangeSelection;
 
 use super::{Feed, Parts, View};
 use crate::json::writer::{Pretty, Writer};
@@ -97,4 +98,27 @@ fn a_webhook_can_tell_the_parts_of_a_write() {
     assert_eq!(write(Vec::new(), true), None);
     assert_eq!(write(Vec::new(), false).unwrap(), ",\"part\":2,\"last\":true}");
     assert_eq!(write(row(), false).unwrap(), "}");
+}
+
+#[test]
+fn messages_take_no_more_memory_than_was_counted() {
+    let text = |text: &str| Some(Value::Text(text.repeat(1000)));
+    let rows = [
+        [text("\0"), text("\u{2028}")],
+        [Some(Value::Real(-f64::MIN_POSITIVE)), Some(Value::Integer(i64::MIN))],
+        [None, Some(Value::Blob(vec![0; 1000].into()))],
+    ];
+    for values in rows {
+        let mut update = row(0, values);
+        (update.old_row_id, update.new_row_id) = (i64::MIN, i64::MIN);
+        update.before = update.after.clone();
+        let mut group = group(vec![update.clone(), schema("<"), update], true);
+        group.index = u64::MAX;
+        for name in ["id".to_owned(), "<".repeat(5000)] {
+            group.tables[0].columns[0] = name;
+            let mut feed = Feed::new(View::all());
+            let bytes: usize = feed.messages(&group).iter().map(|message| message.json.len()).sum();
+            assert!(2 * bytes <= feed.view.output_bytes(&group), "{bytes}");
+        }
+    }
 }

@@ -43,9 +43,12 @@ impl Fixture {
             self.writer.rollback().unwrap();
         }
         let mut groups = Vec::new();
-        let taken = self
-            .writer
-            .take_changes(7, |group| groups.push(ChangeGroup::decode(group).unwrap()));
+        let taken = self.writer.take_changes(7, |mut group| {
+            let (length, mut bytes) = (group.limit(), Vec::new());
+            assert_eq!(std::io::Read::read_to_end(&mut group, &mut bytes)? as u64, length);
+            groups.push(ChangeGroup::decode(bytes.as_slice())?);
+            Ok(())
+        });
         taken.unwrap();
         self.writer.commit().unwrap().unwrap();
         groups
@@ -219,6 +222,24 @@ fn a_large_entry_comes_in_parts() {
     assert_eq!(rows[89], "+t 90 (a=90 b=x'100000')");
     // Undone, also where it is in a file already.
     assert_eq!(it.changes(true, &[&rows_of(60), "INSERT INTO x VALUES(1)"]), [""; 0]);
+}
+
+#[test]
+fn a_row_that_is_longer_than_a_part_comes_whole() {
+    let mut it = Fixture::new();
+    it.changes(false, &["CREATE TABLE t(a UNIQUE, b)"]);
+    let undone = "INSERT INTO t VALUES(3, zeroblob(9000000)), (1, 0)";
+    let statements = [
+        "INSERT INTO t VALUES(1, 1)",
+        undone,
+        "INSERT INTO t VALUES(zeroblob(5000000), 2), (4, 4)",
+        undone,
+    ];
+    let groups: Vec<Vec<String>> = it.groups(false, &statements).iter().map(show).collect();
+    assert_eq!(
+        groups,
+        [&["+t 1 (a=1 b=1)", "+t 2 (a=x'5000000' b=2)"][..], &["+t 3 (a=4 b=4)"]]
+    );
 }
 
 fn rows_of(count: u32) -> String {

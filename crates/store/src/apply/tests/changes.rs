@@ -6,9 +6,11 @@ use std::time::Duration;
 use command::changes::{Change, ChangeGroup, ChangeKind};
 use command::entry::{Action, SettingsChange};
 use command::request::{Cell, Value};
+use sqlite::limits::HeldMemory;
 
 use super::{Entry, Fixture, action, entry, execute};
-use crate::apply::changes::{ChangeLimits, ChangeLog, Kept};
+use crate::apply::changes::reader::{ChangeSelection, Kept};
+use crate::apply::changes::{ChangeLimits, ChangeLog};
 
 const LIMITS: ChangeLimits = ChangeLimits {
     age_max: Duration::from_secs(3600),
@@ -20,6 +22,19 @@ fn capture(is_on: bool) -> Action {
         captures_changes: Some(is_on),
         ..SettingsChange::default()
     })
+}
+
+/// A selection of all changes with their values.
+struct WithValues;
+
+impl ChangeSelection for WithValues {
+    fn has_values(&self, _: &str) -> bool {
+        true
+    }
+
+    fn output_bytes(&self, _: &ChangeGroup) -> usize {
+        0
+    }
 }
 
 /// An apply core that keeps its changes in `folder`.
@@ -59,7 +74,7 @@ impl Capturing {
     fn kept(&self, after: u64) -> Vec<String> {
         let mut reader = self.log.read_after(after);
         let mut texts = Vec::new();
-        while let Some(kept) = reader.read_next().unwrap() {
+        while let Some(kept) = reader.read_next(&WithValues, &mut HeldMemory::default()).unwrap() {
             texts.push(match kept {
                 Kept::Gap { from, to } => format!("gap {from}-{to}"),
                 Kept::Group(group) if group.is_reset => format!("{} reset", group.index),
@@ -223,7 +238,7 @@ fn a_copy_that_is_built_from_the_changes_equals_the_database() {
     }
     let copy = rusqlite::Connection::open_in_memory().unwrap();
     let mut reader = it.log.read_after(1);
-    while let Some(kept) = reader.read_next().unwrap() {
+    while let Some(kept) = reader.read_next(&WithValues, &mut HeldMemory::default()).unwrap() {
         let Kept::Group(group) = kept else { panic!("{kept:?}") };
         group.changes.iter().for_each(|change| replay(&copy, &group, change));
     }
