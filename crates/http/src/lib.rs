@@ -92,6 +92,8 @@ pub struct ApiState {
     pub(crate) history: History,
     /// Queries that clients watch.
     pub(crate) live_queries: LiveQueries,
+    /// Held by the stream of changes that reads a long backlog: all of them together take one processor at most.
+    pub(crate) feed_turn: tokio::sync::Mutex<()>,
     is_stopping: watch::Sender<bool>,
 }
 
@@ -107,6 +109,7 @@ impl ApiState {
             last_backup: Mutex::default(),
             history: History::default(),
             live_queries: LiveQueries::default(),
+            feed_turn: tokio::sync::Mutex::default(),
             is_stopping: watch::Sender::new(false),
         }
     }

@@ -16,7 +16,7 @@ use command::changes::Change;
 use command::request::Statement;
 use command::rows::{CellRef, Columns, End, ReadEnd, RowSink};
 use futures_util::StreamExt;
-use service::changes::{ChangeReader, Kept, WithoutValues};
+use service::changes::{ChangeReader, Kept, WithoutValues, run_long};
 use service::{
     Body, Caller, Encoder, Error, FailureKind, HeldMemory, Identity, Read, ReadLevel, Service, Sql, Unencodable,
 };
@@ -56,7 +56,7 @@ const ROW_BYTES: usize = 128;
 
 /// Bytes of changes that a query reads at most to find out whether it must run again. After more it runs in any case: each of many
 /// queries would read all of a bulk write otherwise.
-const BACKLOG_BYTES_MAX: u64 = 1024 * 1024;
+const BACKLOG_BYTES_MAX: u64 = 256 * 1024;
 
 /// Tables by the page where they and their indexes begin.
 const ROOTS: &str = "SELECT rootpage, tbl_name FROM sqlite_schema WHERE rootpage>0";
@@ -104,7 +104,13 @@ struct ResultSet {
     /// Names of the columns, as a JSON array.
     columns: Vec<u8>,
     rows: Vec<Row>,
+    /// The length of the rows as JSON, roughly.
+    bytes: u64,
     memory: HeldMemory,
+}
+
+fn bytes_of(result: &Result<ResultSet, String>) -> u64 {
+    result.as_ref().map_or(0, |result| result.bytes)
 }
 
 /// A row as JSON.
@@ -186,7 +192,9 @@ impl Source for Subscription {
         let json = match &self.last {
             Some(last) if last.number + 1 == version.number => version.change.clone(),
             // The client was slow: it gets the difference to what it has.
-            Some(last) => change_message(&last.result, &version.result),
+            Some(last) => run_long(bytes_of(&last.result) + bytes_of(&version.result), || {
+                change_message(&last.result, &version.result)
+            }),
             None => whole_message(&version.result),
         };
         self.last = Some(version);
@@ -370,7 +378,9 @@ impl Runner {
         });
         let last = Arc::clone(&self.versions.borrow());
         let shown = result.as_ref().map_or(applied, |result| result.index);
-        let change = change_message(&last.result, &result);
+        let change = run_long(bytes_of(&last.result) + bytes_of(&result), || {
+            change_message(&last.result, &result)
+        });
         if last.number == 0 || !change.is_empty() {
             self.versions.send_replace(Arc::new(Version {
                 number: last.number + 1,
@@ -471,7 +481,7 @@ impl Runner {
                 lines
             }
         };
-        let mut results = parse(&lines);
+        let mut results = run_long(lines.len() as u64, || parse(&lines));
         if let Some(Ok(first)) = results.first_mut() {
             first.memory = memory;
         }
@@ -598,6 +608,7 @@ fn parse(lines: &[u8]) -> Vec<Result<ResultSet, String>> {
             Some((&COLUMNS, columns)) => result.columns = columns.to_vec(),
             Some((&ROW, row)) => {
                 let tab = row.iter().position(|byte| *byte == b'\t').unwrap_or(0);
+                result.bytes += row.len() as u64;
                 result.rows.push(Row {
                     key: row[..tab].to_vec(),
                     json: row[tab + 1..].to_vec(),

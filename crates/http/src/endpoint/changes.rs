@@ -12,7 +12,7 @@ use bytes::Bytes;
 use futures_util::stream;
 use hyper::StatusCode;
 use hyper::header::{ACCEPT, CACHE_CONTROL, HeaderMap, HeaderValue};
-use service::changes::{ChangeReader, Kept};
+use service::changes::{ChangeReader, INLINE_BYTES_MAX, Kept, run_long};
 use service::{Body, Broken, Credentials, Error, FailureKind, HeldMemory, Identity, Permission};
 use tokio::time::Instant;
 
@@ -45,6 +45,9 @@ const GATHER_TIME: Duration = Duration::from_millis(5);
 /// Bytes from which messages are sent without waiting for more.
 const CHUNK_BYTES: usize = 64 * 1024;
 
+/// Bytes of changes that a stream reads in one turn, if it shows few of them.
+const TURN_BYTES: u64 = 1024 * 1024;
+
 /// Milliseconds after which a browser connects again.
 const RETRY_MS: u32 = 1000;
 
@@ -75,6 +78,7 @@ async fn changes(request: &mut ApiRequest) -> ApiResponse {
     let tables = request.params.text("tables").unwrap_or_default();
     let tables = tables.split(',').map(|name| name.trim().to_owned());
     let mut source = ChangeSource {
+        state: Arc::clone(&request.state),
         reader,
         tables: tables.filter(|name| !name.is_empty()).collect(),
         row_ids_only: request.params.text("values").is_some_and(|value| value == "false"),
@@ -136,6 +140,7 @@ pub(crate) trait Source: Send + 'static {
 }
 
 struct ChangeSource {
+    state: Arc<ApiState>,
     reader: ChangeReader,
     /// The tables that the client asks for; all if there are none.
     tables: Vec<String>,
@@ -143,34 +148,44 @@ struct ChangeSource {
     feed: Feed,
 }
 
+impl ChangeSource {
+    /// Returns the messages for the next changes that there are, through `bytes_max` of the files or a little more.
+    fn read(&mut self, bytes_max: u64) -> Result<Vec<FeedMessage>, String> {
+        let mut messages = Vec::new();
+        let (mut bytes, until) = (0, self.reader.bytes_read() + bytes_max);
+        while bytes < CHUNK_BYTES && self.reader.bytes_read() < until {
+            let mut memory = HeldMemory::default();
+            let more = match self.reader.read_next(&self.feed.view, &mut memory) {
+                Ok(Some(Kept::Group(group))) => self.feed.messages(&group),
+                Ok(Some(Kept::Gap { from, to })) => vec![self.feed.gap(from, to)],
+                Ok(None) => break,
+                // The client gets the messages before the error first.
+                Err(_) if !messages.is_empty() => break,
+                Err(error) => return Err(format!("read row changes: {error}")),
+            };
+            bytes += more.iter().map(|message| message.json.len()).sum::<usize>();
+            messages.extend(more);
+        }
+        Ok(messages)
+    }
+}
+
 impl Source for ChangeSource {
     async fn next(&mut self) -> Result<Vec<FeedMessage>, String> {
         loop {
-            let mut messages = Vec::new();
-            let mut bytes = 0;
-            while bytes < CHUNK_BYTES {
-                let mut memory = HeldMemory::default();
-                let more = match self.reader.read_next(&self.feed.view, &mut memory) {
-                    Ok(Some(Kept::Group(group))) => self.feed.messages(&group),
-                    Ok(Some(Kept::Gap { from, to })) => vec![self.feed.gap(from, to)],
-                    Ok(None) => break,
-                    // The client gets the messages before the error first.
-                    Err(_) if !messages.is_empty() => break,
-                    Err(error) => return Err(format!("read row changes: {error}")),
-                };
-                drop(memory);
-                if more.is_empty() {
-                    // Other tasks run meanwhile: there may be gigabytes of changes that this client does not see.
-                    match messages.is_empty() {
-                        true => tokio::task::yield_now().await,
-                        false => break,
-                    }
-                }
-                bytes += more.iter().map(|message| message.json.len()).sum::<usize>();
-                messages.extend(more);
-            }
+            let (backlog, state) = (self.reader.backlog_bytes(), Arc::clone(&self.state));
+            let turn = match backlog > INLINE_BYTES_MAX {
+                true => Some(state.feed_turn.lock().await),
+                false => None,
+            };
+            let messages = run_long(backlog, || self.read(backlog.clamp(1, TURN_BYTES)))?;
+            drop(turn);
             if !messages.is_empty() {
                 return Ok(messages);
+            }
+            if backlog > INLINE_BYTES_MAX {
+                tokio::task::yield_now().await;
+                continue;
             }
             self.reader.wait().await;
             tokio::time::sleep(GATHER_TIME).await;
@@ -286,7 +301,9 @@ impl<S: Source> OpenStream<S> {
 
     /// Renders messages, unless the memory for reads is used up: many clients that do not read would hold a copy each.
     fn chunk(&self, messages: &[FeedMessage]) -> Result<Vec<u8>, String> {
-        let chunk = self.render(messages);
+        let bytes = messages.iter().map(|message| message.json.len() as u64).sum::<u64>();
+        // Copying is a hundred times as fast as encoding.
+        let chunk = run_long(bytes / 100, || self.render(messages));
         HeldMemory::default().try_set(chunk.len()).map(|()| chunk)
     }
 

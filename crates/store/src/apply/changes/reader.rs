@@ -59,6 +59,7 @@ pub struct ChangeReader {
     cursor: Option<(Segment, u64)>,
     /// The frames from `cursor` on; `None` until the file is opened.
     frames: Option<Frames>,
+    bytes_read: u64,
 }
 
 impl ChangeLog {
@@ -71,6 +72,7 @@ impl ChangeLog {
             position: after,
             cursor: last.filter(|last| last.through <= after).map(|last| (last, last.bytes)),
             frames: None,
+            bytes_read: 0,
         }
     }
 }
@@ -89,20 +91,30 @@ impl ChangeReader {
         }
     }
 
-    /// Skips all kept changes if more than `bytes_max` of them are still to be read. Returns whether it did.
-    pub fn skip_backlog(&mut self, bytes_max: u64) -> bool {
+    /// Returns the bytes of the files that were read so far.
+    pub fn bytes_read(&self) -> u64 {
+        self.bytes_read
+    }
+
+    /// Returns the bytes of the files that are still to be read.
+    pub fn backlog_bytes(&self) -> u64 {
         let segments = self.log.0.segments.lock();
         let unread = segments
             .iter()
             .rev()
             .take_while(|segment| segment.through > self.position);
-        let backlog: u64 = unread
+        unread
             .map(|segment| segment.bytes.saturating_sub(self.place_in(segment).unwrap_or(0)))
-            .sum();
-        let Some(last) = segments.back().filter(|_| backlog > bytes_max) else {
+            .sum()
+    }
+
+    /// Skips all kept changes if more than `bytes_max` of them are still to be read. Returns whether it did.
+    pub fn skip_backlog(&mut self, bytes_max: u64) -> bool {
+        let last = self.log.0.segments.lock().back().copied();
+        let Some(last) = last.filter(|_| self.backlog_bytes() > bytes_max) else {
             return false;
         };
-        (self.position, self.cursor, self.frames) = (last.through, Some((*last, last.bytes)), None);
+        (self.position, self.cursor, self.frames) = (last.through, Some((last, last.bytes)), None);
         true
     }
 
@@ -158,7 +170,7 @@ impl ChangeReader {
             (place, _) => Frames::new(File::open(path())?, place.unwrap_or(HEADER_BYTES as u64)..segment.bytes),
         };
         frames.extend_to(segment.bytes);
-        let mut index = 0;
+        let (start, mut index) = (frames.place(), 0);
         let decoded = frames.read(|bytes| {
             let mut group = ChangeGroup::decode_head(bytes)?;
             index = group.index;
@@ -183,6 +195,7 @@ impl ChangeReader {
                 return Ok(Some(self.gap(segment.through)));
             }
         };
+        self.bytes_read += frames.place() - start;
         (self.cursor, self.frames) = (Some((segment, frames.place())), Some(frames));
         if group.index <= self.position || group.index > segment.through {
             return Ok(None);
