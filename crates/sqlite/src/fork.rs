@@ -137,17 +137,25 @@ impl ForkPool {
     ///
     /// # Errors
     ///
-    /// [`Error::Busy`] while as many are open as may be; otherwise the failure to open or read the database.
+    /// [`Error::Busy`] while as many are open as may be, or there is no memory for another; otherwise the failure to open or read the database.
     pub fn open(&self, options: &ForkOptions) -> Result<Fork, Error> {
         let place = Place::take(&self.state, &self.limits)?;
         let idle = self.take_idle();
         disk::forget();
-        let mut connection = idle.map_or_else(|| self.connect(), Ok)?;
+        // Each connection reads the whole schema.
+        let accounting = Accounting::read();
+        let connection = idle.map_or_else(|| self.connect(), Ok);
+        let mut connection = connection.map_err(limits::busy_if_refused)?;
         let pin = connection.pin.take().ok_or(Error::Busy)?;
         let interrupt = connection.context.budget.interrupt.clone();
-        let (snapshot, schema_version) = Snapshot::take(pin, interrupt)?;
+        let (snapshot, schema_version) = Snapshot::take(pin, interrupt).map_err(limits::busy_if_refused)?;
         let snapshot = Arc::new(snapshot);
-        connection.begin(&snapshot, schema_version, options, &self.limits)?;
+        let begun = connection.begin(&snapshot, schema_version, options, &self.limits);
+        begun.map_err(limits::busy_if_refused)?;
+        connection.cached_connection.count_retained(&accounting);
+        if let Some(pin) = &*snapshot.pin.lock() {
+            pin.count_retained(&accounting);
+        }
         let mut state = self.state.lock();
         state.snapshots.retain(|known| known.strong_count() > 0);
         state.snapshots.push(Arc::downgrade(&snapshot));
@@ -535,7 +543,7 @@ impl Fork {
         let Some(connection) = self.connection.as_ref().filter(|_| !self.is_over) else {
             return Err(ForkError::Ended);
         };
-        let _memory = Accounting::read();
+        let accounting = Accounting::read();
         disk::forget();
         let timed = TimedStatement {
             text: statement,
@@ -546,6 +554,7 @@ impl Fork {
         };
         let ended = self.run.run(connection.engine(), &self.limits, &timed);
         let ended = self.judge(connection, ended);
+        connection.cached_connection.count_retained(&accounting);
         self.is_over = ended.as_ref().map_or(true, |shown| shown.ended_transaction);
         ended
     }
@@ -600,7 +609,7 @@ impl Drop for Fork {
             return;
         };
         // One that `OR ROLLBACK` has ended is sound, but rare.
-        if connection.end(&self.snapshot) && !self.is_over {
+        if connection.end(&self.snapshot) && !self.is_over && !connection.cached_connection.is_costly() {
             self.place.give_back(connection);
         }
     }

@@ -5,6 +5,7 @@
 //! | functions and virtual tables | readers or the writer | [`function`], [`table`] |
 //! | lengths and attached databases | readers or the writer | [`reader_limits`], [`writer_limits`] |
 //! | depth and number of words | each text, and the views of a database | [`check`], [`deepest_view`] |
+//! | size of the schema | each database | [`check_schema_size`] |
 //! | memory | each thread that runs SQLite | [`Accounting`], [`count_long_values`] |
 //!
 //! Readers run the statements of clients with the permission `query`, the writer those of clients with `execute`. The
@@ -20,6 +21,8 @@ use rusqlite::limits::Limit;
 use rusqlite::{Connection, Row};
 
 use crate::disk::{self, Failure};
+use crate::error::Error;
+use crate::ffi::connection;
 use crate::open::{BYTES_MAX, Limits};
 use crate::system_tables;
 
@@ -160,6 +163,15 @@ const NESTED_BYTES_MAX: u64 = 4 << 20;
 
 /// Greatest number of words of a text, without rows of plain values: SQLite takes up to 140 bytes for each.
 const WORDS_MAX: u64 = 1_500_000;
+
+/// Greatest number of words of all definitions in a schema. Each connection holds them in memory, parsed.
+const SCHEMA_WORDS_MAX: usize = 1_000_000;
+
+/// Greatest length of all definitions in a schema.
+const SCHEMA_BYTES_MAX: usize = 32 << 20;
+
+const SCHEMA_TOO_LARGE: &str =
+    "the schema is too large: all definitions together may have a million words and signs, and 32 MiB";
 
 /// Shorter texts are not estimated: they have few words, and SQLite's parser limits their parentheses.
 const TEXT_BYTES_MIN: usize = 16 * 1024;
@@ -322,6 +334,28 @@ pub(crate) fn check(sql: &str) -> Result<(), &'static str> {
     }
 }
 
+/// Checks that the schema fits into the memory of the smallest node. The inner error is the message for the client.
+///
+/// # Errors
+///
+/// The error of SQLite when it cannot read the schema.
+pub(crate) fn check_schema_size(connection: &Connection) -> rusqlite::Result<Result<(), &'static str>> {
+    let sum = "SELECT ifnull(sum(octet_length(sql)), 0) FROM sqlite_schema";
+    let bytes = connection.query_row(sum, [], |row| row.get::<_, i64>(0))? as usize;
+    let mut words = 0;
+    // A word has a byte at least.
+    if (SCHEMA_WORDS_MAX..=SCHEMA_BYTES_MAX).contains(&bytes) {
+        let mut statement = connection.prepare("SELECT sql FROM sqlite_schema WHERE sql NOT NULL")?;
+        for text in statement.query_map([], |row| text(row, 0))? {
+            words += sql::words(&text?).count();
+        }
+    }
+    Ok(match bytes <= SCHEMA_BYTES_MAX && words <= SCHEMA_WORDS_MAX {
+        true => Ok(()),
+        false => Err(SCHEMA_TOO_LARGE),
+    })
+}
+
 /// Returns the name of a view that reads others through too many levels, if the database has one.
 ///
 /// # Errors
@@ -398,6 +432,7 @@ thread_local! {
     static ACCOUNT: Account = const {
         Account {
             used: Cell::new(0),
+            peak: Cell::new(0),
             granted: Cell::new(i64::MAX),
             is_read: Cell::new(false),
             is_exceeded: Cell::new(false),
@@ -448,12 +483,28 @@ impl Accounting {
     fn begin(is_read: bool, granted: i64) -> Self {
         ACCOUNT.with(|account| {
             account.used.set(0);
+            account.peak.set(0);
             account.granted.set(granted);
             account.is_read.set(is_read);
             account.is_refused.set(false);
         });
         Self(())
     }
+
+    /// Returns the bytes that were taken since the beginning, less those that were given back.
+    pub(crate) fn used(&self) -> i64 {
+        ACCOUNT.with(|account| account.used.get())
+    }
+}
+
+/// Returns [`Error::Busy`] if the running read was refused memory, and `error` otherwise. For a connection that fails to open.
+pub(crate) fn busy_if_refused(error: Error) -> Error {
+    memory_refusal().map_or(error, |_| Error::Busy)
+}
+
+/// Returns whether more than half of the memory for reads is taken.
+pub(crate) fn is_read_memory_scarce() -> bool {
+    READS_TAKEN.load(Relaxed) > READS_MAX.load(Relaxed) / 2
 }
 
 impl Drop for Accounting {
@@ -463,6 +514,9 @@ impl Drop for Accounting {
             if account.is_read.get() && granted > READ_STEP_BYTES {
                 READS_TAKEN.fetch_sub(granted - READ_STEP_BYTES, Relaxed);
             }
+            if account.peak.get() - account.used.get() > i64::from(connection::KEPT_FREE_BYTES) {
+                connection::release_free_memory();
+            }
         });
     }
 }
@@ -470,6 +524,8 @@ impl Drop for Accounting {
 /// The memory that this thread has taken since the accounting began.
 struct Account {
     used: Cell<i64>,
+    /// The highest value that `used` has had.
+    peak: Cell<i64>,
     /// Bytes that the thread may take; unlimited while nothing is accounted for.
     granted: Cell<i64>,
     is_read: Cell<bool>,
@@ -540,6 +596,11 @@ pub struct HeldMemory {
 impl HeldMemory {
     /// Bytes that are counted at a time. So many are always allowed: small requests go on while large ones take all memory.
     pub const STEP_BYTES: usize = 128 * 1024;
+
+    /// Returns whether nothing is counted.
+    pub(crate) fn is_empty(&self) -> bool {
+        self.counted == 0
+    }
 
     /// Counts `bytes` in all from now on, even beyond the limit: for what is in memory already, and cannot be given up.
     pub fn set(&mut self, bytes: usize) {
@@ -629,6 +690,7 @@ pub(crate) fn take_memory(bytes: usize) -> bool {
             return false;
         }
         account.used.set(used);
+        account.peak.set(used.max(account.peak.get()));
         true
     })
 }

@@ -211,6 +211,45 @@ async fn survive(count: usize) {
 }
 
 #[tokio::test]
+async fn a_large_schema_leaves_a_node_alive() {
+    let group = MemoryGroup::new("schema");
+    let (_held, dir) = folder();
+    let enter = group.as_ref().map_or_else(|| "true".to_owned(), MemoryGroup::enter);
+    let node = Server::start_after(&enter, &[], &dir, &[]).await;
+    execute(&node, "CREATE TABLE t(a)").await;
+    // Each connection holds 30 MB for such a view, and a transaction has two.
+    let view = |name: &str| format!("CREATE VIEW {name} AS SELECT a IN (1{}) FROM t", ",a".repeat(450_000));
+    assert!(!execute(&node, &view("first")).await.contains("error"));
+    let refused = execute(&node, &view("second")).await;
+    assert!(refused.contains("the schema is too large"), "{refused}");
+    if group.is_some() {
+        let mut open = Vec::new();
+        let refused = loop {
+            let begun = node.post("/db/transaction", r#"{"mode":"read"}"#).await.json();
+            let token = begun["transaction"].as_str().unwrap();
+            let within = [("x-quorlite-transaction", token)];
+            let read = node
+                .send(Method::POST, "/db/query", &within, r#"["SELECT a FROM t"]"#)
+                .await;
+            open.push(token.to_owned());
+            if read.status != 200 {
+                break read;
+            }
+            assert!(open.len() < 6, "their copies of the schema are not counted");
+        };
+        assert_eq!(refused.status, 503, "{}", refused.body);
+        for token in &open {
+            let within = [("x-quorlite-transaction", token.as_str())];
+            node.send(Method::POST, "/db/transaction/rollback", &within, "").await;
+        }
+    }
+    let written = execute(&node, "INSERT INTO t VALUES(7)").await;
+    assert!(written.contains(r#""rows_affected":1"#), "{written}");
+    let read = query(&node, "SELECT a FROM t").await;
+    assert!(read.contains("[[7]]"), "{read}");
+}
+
+#[tokio::test]
 async fn hostile_sql_leaves_a_node_alive() {
     survive(1).await;
 }

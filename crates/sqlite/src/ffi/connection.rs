@@ -284,6 +284,34 @@ pub(crate) fn has_deferred_violations(connection: &Connection) -> bool {
     current != 0
 }
 
+/// Returns the bytes that `connection` holds for its copy of the schema, and for its prepared statements. Visits all of them.
+pub(crate) fn retained_bytes(connection: &Connection) -> usize {
+    let bytes = [ffi::SQLITE_DBSTATUS_SCHEMA_USED, ffi::SQLITE_DBSTATUS_STMT_USED].map(|op| {
+        let (mut current, mut highest) = (0, 0);
+        // SAFETY: the handle is alive and both out pointers are valid.
+        unsafe { ffi::sqlite3_db_status(connection.handle(), op, &raw mut current, &raw mut highest, 0) };
+        usize::try_from(current).unwrap_or(0)
+    });
+    bytes.iter().sum()
+}
+
+/// Bytes of free memory that the C library may keep for each of its arenas, and that a request may leave there.
+///
+/// By default glibc keeps up to 64 MiB in each arena, and has one for each thread, up to eight for each processor. A node that had
+/// run long statements on several threads held 400 MB while it was idle.
+pub(crate) const KEPT_FREE_BYTES: c_int = 4 << 20;
+
+/// Returns the C library's free pages to the kernel. Takes up to some milliseconds.
+///
+/// Source: `malloc_trim(3)`.
+pub(crate) fn release_free_memory() {
+    // SAFETY: it takes no pointer, and locks each arena.
+    #[cfg(all(target_os = "linux", target_env = "gnu"))]
+    unsafe {
+        libc::malloc_trim(0);
+    }
+}
+
 /// SQLite's own allocator.
 static ORIGINAL: OnceLock<Methods> = OnceLock::new();
 
@@ -307,6 +335,12 @@ struct Methods {
 ///
 /// Has no effect once SQLite is running, so this is called before the first connection.
 pub(super) fn install_allocator() {
+    // SAFETY: it takes no pointer. `malloc_trim` leaves the end of an arena alone: these thresholds bound that.
+    #[cfg(all(target_os = "linux", target_env = "gnu"))]
+    unsafe {
+        libc::mallopt(libc::M_TRIM_THRESHOLD, KEPT_FREE_BYTES);
+        libc::mallopt(libc::M_MMAP_THRESHOLD, KEPT_FREE_BYTES);
+    }
     // SAFETY: both controls take a pointer to the methods, which SQLite copies; it refuses them once it is running.
     unsafe {
         let mut methods = MaybeUninit::<ffi::sqlite3_mem_methods>::zeroed().assume_init();

@@ -13,7 +13,7 @@
 
 #![allow(unsafe_code)]
 
-use std::cell::RefCell;
+use std::cell::{Cell, RefCell};
 use std::ffi::{CStr, CString, c_char, c_int};
 use std::marker::PhantomData;
 use std::ptr::{self, NonNull};
@@ -23,11 +23,22 @@ use std::sync::Arc;
 use command::rows::{CellRef, Columns};
 use rusqlite::{Connection, ffi};
 
+use crate::ffi::connection;
+use crate::limits::{Accounting, HeldMemory};
 use crate::read::inline::LruCache;
 use crate::{error, limits};
 
 /// Longer texts are not cached. They are bulk loads, which are rarely sent twice, and would replace many short ones.
 const CACHED_TEXT_BYTES_MAX: usize = 16 * 1024;
+
+/// Statements that take more memory are not cached: a short text has a long program if it uses a large view or trigger.
+const CACHED_STATEMENT_BYTES_MAX: c_int = 256 * 1024;
+
+/// Bytes of schema and statements that a connection may keep without being counted among the memory for reads.
+const UNCOUNTED_BYTES: usize = 1 << 20;
+
+/// Bytes by which the memory of a connection may have changed before it is measured again.
+const DRIFT_BYTES_MAX: u64 = 256 * 1024;
 
 /// A connection with a cache of its prepared statements.
 pub struct CachedConnection {
@@ -36,6 +47,10 @@ pub struct CachedConnection {
     /// BEGIN and COMMIT. They are not in the cache, where a user's text would find them.
     controls: RefCell<Controls>,
     connection: Connection,
+    /// The schema and the statements, as last measured. Not used for the writer.
+    retained: RefCell<HeldMemory>,
+    /// Bytes that were taken or given back since they were measured.
+    drift: Cell<u64>,
 }
 
 #[derive(Default)]
@@ -84,7 +99,25 @@ impl CachedConnection {
             cache: RefCell::new(LruCache::new(statements_max)),
             controls: RefCell::default(),
             connection,
+            retained: RefCell::default(),
+            drift: Cell::new(0),
         }
+    }
+
+    /// Counts the schema and the cached statements among the memory for reads, until the connection is closed. Call it at the end of
+    /// the work for which `accounting` was begun.
+    pub(crate) fn count_retained(&self, accounting: &Accounting) {
+        self.drift.set(self.drift.get() + accounting.used().unsigned_abs());
+        if self.drift.get() > DRIFT_BYTES_MAX {
+            self.drift.set(0);
+            let bytes = connection::retained_bytes(&self.connection);
+            self.retained.borrow_mut().set(bytes.saturating_sub(UNCOUNTED_BYTES));
+        }
+    }
+
+    /// Returns whether the connection should be closed rather than kept idle, since others need the memory that it retains.
+    pub(crate) fn is_costly(&self) -> bool {
+        !self.retained.borrow().is_empty() && limits::is_read_memory_scarce()
     }
 
     /// The connection underneath.
@@ -256,7 +289,9 @@ impl Drop for Statement<'_> {
     fn drop(&mut self) {
         let Some(mut raw) = self.raw.take() else { return };
         raw.rest();
-        if let Some(key) = self.key.take() {
+        if let Some(key) = self.key.take()
+            && raw.is_small()
+        {
             self.cached_connection.cache.borrow_mut().put(key, raw);
         }
     }
@@ -425,6 +460,8 @@ struct Raw {
     is_at_rest: bool,
     /// See [`Statement::set_note`].
     note: Option<u32>,
+    /// The number of automatic re-preparations at which the statement was last found to be small.
+    small_at: Option<u32>,
     /// Buffer for the cells of the current row. They are valid only as long as the result of [`Raw::row`].
     cells: Vec<CellRef<'static>>,
 }
@@ -440,6 +477,7 @@ impl Raw {
             columns: None,
             is_at_rest: true,
             note: None,
+            small_at: None,
             cells: Vec::new(),
         }
     }
@@ -497,6 +535,17 @@ impl Raw {
         // SAFETY: the statement is alive.
         let count = unsafe { ffi::sqlite3_stmt_status(self.pointer(), ffi::SQLITE_STMTSTATUS_REPREPARE, 0) };
         u32::try_from(count).unwrap_or(0)
+    }
+
+    /// Checks whether the statement takes so little memory that it may be cached.
+    fn is_small(&mut self) -> bool {
+        let prepared = Some(self.reprepared());
+        // SAFETY: the statement is alive.
+        let bytes = || unsafe { ffi::sqlite3_stmt_status(self.pointer(), ffi::SQLITE_STMTSTATUS_MEMUSED, 0) };
+        if self.small_at != prepared && bytes() <= CACHED_STATEMENT_BYTES_MAX {
+            self.small_at = prepared;
+        }
+        self.small_at == prepared
     }
 
     fn columns(&mut self) -> Arc<Columns> {

@@ -157,7 +157,7 @@ impl Reader {
         options: &QueryOptions,
         sink: &mut dyn RowSink,
     ) -> Result<AtOnce, Error> {
-        let _memory = Accounting::read();
+        let accounting = Accounting::read();
         self.set_busy_timeout(Duration::ZERO)?;
         self.reuse_snapshot()?;
         self.watch.begin(Bounds {
@@ -172,6 +172,7 @@ impl Reader {
         });
         let result = self.elements(statements, options, sink);
         self.watch.end();
+        self.cached_connection.count_retained(&accounting);
         match result {
             Ok(AtOnce::Done) => Ok(AtOnce::Done),
             broken_off => self.release_snapshot().and(broken_off),

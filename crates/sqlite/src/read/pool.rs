@@ -23,6 +23,7 @@ use parking_lot::{Condvar, Mutex, RwLock};
 use crate::content_hash::Content;
 use crate::error::Error;
 use crate::generations::Generation;
+use crate::limits::{self, Accounting};
 use crate::open::{self, Options};
 use crate::read::inline::{AtOnce, StatementProfiles};
 use crate::read::reader::{Clock, QueryOptions, Reader};
@@ -116,7 +117,7 @@ impl Readers {
     ///
     /// # Errors
     ///
-    /// [`Error::Busy`] when none came back in time; [`Error::Sqlite`] when one cannot be opened.
+    /// [`Error::Busy`] when none came back in time, or there is no memory for another; [`Error::Sqlite`] when one cannot be opened.
     pub fn check_out(&self, wait: Duration) -> Result<ReaderLease, Error> {
         let pool = self.current();
         if let Some(reader) = pool.take_idle(wait.min(self.options.wait_max))? {
@@ -238,8 +239,12 @@ impl Readers {
     }
 
     fn open(&self, pool: &Pool) -> Result<Reader, Error> {
-        let connection = open::open_reader(&pool.generation.database(), &self.database)?;
-        let reader = Reader::new(connection, Arc::clone(&self.clock), self.options.read_age_max)?;
+        // Each connection reads the whole schema.
+        let accounting = Accounting::read();
+        let reader = open::open_reader(&pool.generation.database(), &self.database)
+            .and_then(|connection| Reader::new(connection, Arc::clone(&self.clock), self.options.read_age_max))
+            .map_err(limits::busy_if_refused)?;
+        reader.cached_connection.count_retained(&accounting);
         Ok(reader.sharing(Arc::clone(&pool.statement_profiles), Arc::clone(&self.scheduler)))
     }
 }
@@ -281,7 +286,12 @@ impl Pool {
 
     fn give_back(&self, reader: Reader) {
         let mut state = self.state.lock();
-        if state.is_retired || state.idle.len() >= self.options.idle_max || !reader.is_clean() {
+        let idle_max = if reader.cached_connection.is_costly() {
+            1
+        } else {
+            usize::MAX
+        };
+        if state.is_retired || state.idle.len() >= self.options.idle_max.min(idle_max) || !reader.is_clean() {
             drop(state);
             // Closing may touch the disk: outside the lock.
             drop(reader);

@@ -66,7 +66,7 @@ const NO_ROOM: &str = "this node has no room for what the query sorts or keeps; 
 
 /// A read-only connection that runs queries.
 pub struct Reader {
-    cached_connection: CachedConnection,
+    pub(super) cached_connection: CachedConnection,
     pub(crate) watch: Arc<Watch>,
     pub(crate) guard: Arc<Guard>,
     pub(crate) statement_profiles: Arc<StatementProfiles>,
@@ -171,7 +171,7 @@ impl Reader {
         sink: &mut dyn RowSink,
         cancel: &Cancel,
     ) -> Result<(), Error> {
-        let _memory = Accounting::read();
+        let accounting = Accounting::read();
         // Waits before a snapshot is taken, which would have to wait as well.
         let turn = self.scheduler.as_ref().map(QueryScheduler::take);
         self.release_snapshot()?;
@@ -191,12 +191,16 @@ impl Reader {
             Ok(())
         };
         drop(turn);
+        self.cached_connection.count_retained(&accounting);
         result.and(close)
     }
 
     /// Classifies `sql` against the database as it is now. The next write may change the result.
     pub fn classify(&self, sql: &str) -> Class {
-        authorizer::classify(&self.cached_connection, &self.guard, sql)
+        let accounting = Accounting::read();
+        let class = authorizer::classify(&self.cached_connection, &self.guard, sql);
+        self.cached_connection.count_retained(&accounting);
+        class
     }
 
     /// Describes the first statement of `sql`, as the database is now.
@@ -205,7 +209,11 @@ impl Reader {
     ///
     /// SQLite's, when the statement cannot be prepared.
     pub fn describe(&self, sql: &str) -> Result<StatementDescription, StatementError> {
-        authorizer::describe(&self.cached_connection, &self.guard, sql)
+        let accounting = Accounting::read();
+        let described = authorizer::describe(&self.cached_connection, &self.guard, sql);
+        let described = described.map_err(|error| limits::memory_refusal().map_or(error, StatementError::new));
+        self.cached_connection.count_retained(&accounting);
+        described
     }
 
     /// The connection underneath.

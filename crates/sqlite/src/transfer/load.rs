@@ -168,7 +168,7 @@ pub fn validate(
 ) -> Result<(), Error> {
     check_header(path)?;
     set_journal(path, Journal::Rollback)?;
-    let mut connection = open::open_private(path, options).map_err(unfit_if_sqlite)?;
+    let mut connection = open_unchecked(path, options)?;
     connection
         .progress_handler(STEPS_PER_TICK, Some(move || !ticker()))
         .map_err(Error::sqlite("watch a check"))?;
@@ -209,6 +209,19 @@ pub fn validate(
         }
     }
     Ok(())
+}
+
+/// Opens a file whose schema may be too large: SQLite reads all of it at once.
+fn open_unchecked(path: &Path, options: &Options) -> Result<Connection, Error> {
+    let accounting = limits::Accounting::read();
+    let connection = open::open_private(path, options).map_err(|error| match limits::memory_refusal() {
+        Some(_) => Error::Unfit("its schema takes more memory than this node has left for reads".to_owned()),
+        None => unfit_if_sqlite(error),
+    })?;
+    drop(accounting);
+    let size = limits::check_schema_size(&connection).map_err(unfit)?;
+    size.map_err(|message| Error::Unfit(message.to_owned()))?;
+    Ok(connection)
 }
 
 impl Writer {

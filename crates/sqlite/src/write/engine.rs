@@ -298,10 +298,23 @@ impl<'a> Engine<'a> {
         Ok(found)
     }
 
-    /// Returns a view of the schema that nests too deeply, if there is one.
-    pub(crate) fn deepest_view(&self) -> Result<Option<String>, Error> {
-        self.ours("read the views", |cached_connection| {
-            limits::deepest_view(cached_connection.connection()).map_err(StatementError::from)
+    /// Returns the error for statements with `flags` if they have made the schema too large, or a view that nests too deeply.
+    pub(crate) fn check_schema(&self, flags: StatementFlags) -> Result<Option<StatementError>, Error> {
+        if !flags.has_any(StatementFlags::SCHEMA.and(StatementFlags::VIEWS)) {
+            return Ok(None);
+        }
+        self.ours("check the schema", |cached_connection| {
+            let connection = cached_connection.connection();
+            if let Err(message) = limits::check_schema_size(connection)? {
+                return Ok(Some(StatementError::new(message)));
+            }
+            let view = match flags.has(StatementFlags::VIEWS) {
+                true => limits::deepest_view(connection)?,
+                false => None,
+            };
+            let message =
+                |view| format!("view {view} nests too deeply: it reads too many views, one through the other");
+            Ok(view.map(message).map(StatementError::new))
         })
     }
 

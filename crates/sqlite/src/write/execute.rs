@@ -727,12 +727,8 @@ impl<'a> Entry<'a> {
         if flags.has(StatementFlags::REFERENCES) && self.engine.has_own_reference()? {
             return Ok(Some(StatementError::new(OWN_REFERENCE)));
         }
-        if flags.has(StatementFlags::VIEWS)
-            && let Some(view) = self.engine.deepest_view()?
-        {
-            return Ok(Some(StatementError::new(format!(
-                "view {view} nests too deeply: it reads too many views, one through the other"
-            ))));
+        if let Some(error) = self.engine.check_schema(flags)? {
+            return Ok(Some(error));
         }
         if inside {
             return Ok(None);

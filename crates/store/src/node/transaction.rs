@@ -327,7 +327,9 @@ impl Transaction {
         let forks = inner.databases.forks();
         let opened = behind(inner.environment.runner, move || forks.open(&options)).await?;
         let fork = opened.map_err(|error| match error {
-            sqlite::Error::Busy => Error::Overloaded("too many transactions are open; try again later"),
+            sqlite::Error::Busy => {
+                Error::Overloaded("too many transactions are open, or memory is short; try again later")
+            }
             error => error.into(),
         })?;
         let entry = entry::Transaction {

@@ -323,6 +323,23 @@ fn changes_of_a_large_schema_are_limited_in_one_request() {
 }
 
 #[test]
+fn the_size_of_the_schema_is_limited() {
+    let mut it = Fixture::limited(Limits::default());
+    it.execute("CREATE TABLE t(a)");
+    let wide = |name: &str| format!("CREATE VIEW {name} AS SELECT a IN (1{}) FROM t", ",a".repeat(260_000));
+    let long = format!("CREATE TABLE long(a DEFAULT '{}')", "x".repeat(32 << 20));
+    assert!(!it.execute(&wide("first")).starts_with('!'));
+    for refused in [wide("second"), long] {
+        let answer = it.execute(&refused);
+        assert!(answer.contains("the schema is too large"), "{answer}");
+    }
+    let names = "SELECT count(*) FROM sqlite_schema WHERE name IN ('second', 'long')";
+    assert_eq!(it.request(names), "[count(*): 0]");
+    it.execute("DROP VIEW first");
+    assert!(!it.execute(&wide("second")).starts_with('!'));
+}
+
+#[test]
 fn a_write_on_virtual_tables_has_no_budget() {
     let mut it = with_steps(30_000);
     it.execute("CREATE VIRTUAL TABLE f USING fts5(a)");
