@@ -6,8 +6,9 @@
 //!                            └─ any other ──► the quick ones have got their replies ─┘
 //! ```
 //!
-//! In the log a write runs even if its client has given up, and nothing overtakes it. So one client with slow writes could hold up
-//! all others for minutes. Here it holds up an application's usual writes for one entry at a time.
+//! In the log a write runs even if its client has given up, and nothing overtakes it. So a client that sends one slow write after
+//! the other could hold up all others for minutes. Here it holds up an application's usual writes for one entry at a time. Slow writes that
+//! arrive together all reach the log.
 
 use std::time::Duration;
 
@@ -68,10 +69,12 @@ impl Node {
         let shape = proposal.command().action.as_ref().and_then(Shape::of);
         let quick_shape = shape.filter(|shape| admission.quick.contains(*shape));
         let mut _precedence = None;
-        if self.must_wait(quick_shape.is_some()) {
+        // The quick writes wait for the end of a turn, so its COMMIT must not wait for them.
+        let goes_first = quick_shape.is_some() || turn.is_some_and(Turn::is_held);
+        if self.must_wait(goes_first) {
             _precedence = quick_shape.map(|_| Precedence::new(admission));
             // Boxed, as the wait for a turn, to keep the future of every other write small.
-            Box::pin(self.wait_for_admission(quick_shape.is_some(), deadline)).await?;
+            Box::pin(self.wait_for_admission(goes_first, deadline)).await?;
             proposal = proposal.at(self.inner.environment.clock.now_us());
             // A shape that has become slow goes first only once.
             if let Some(shape) = quick_shape {
@@ -93,10 +96,10 @@ impl Node {
     }
 
     /// Returns whether a write must wait in front of the log.
-    fn must_wait(&self, is_quick: bool) -> bool {
+    fn must_wait(&self, goes_first: bool) -> bool {
         let running = self.inner.skips.running();
         running.is_some_and(|(_, time)| time > SLOW_ENTRY_TIME)
-            || !is_quick && *self.inner.admission.preceding.borrow() > 0
+            || !goes_first && *self.inner.admission.preceding.borrow() > 0
     }
 
     /// Waits until a write may be proposed.
@@ -104,10 +107,10 @@ impl Node {
     /// # Errors
     ///
     /// [`Error::Enqueue`] at `deadline`; those of [`crate::node::Inner::check_room`].
-    async fn wait_for_admission(&self, is_quick: bool, deadline: Instant) -> Result<(), Error> {
+    async fn wait_for_admission(&self, goes_first: bool, deadline: Instant) -> Result<(), Error> {
         let mut applied = self.inner.raft_node.progress.applied.subscribe();
         let mut preceding = self.inner.admission.preceding.subscribe();
-        while self.must_wait(is_quick) && self.leads() {
+        while self.must_wait(goes_first) && self.leads() {
             self.inner.check_room()?;
             if Instant::now() >= deadline {
                 return Err(Error::Enqueue);
@@ -115,7 +118,7 @@ impl Node {
             tokio::select! {
                 biased;
                 _ = applied.changed() => {}
-                _ = preceding.changed(), if !is_quick => {}
+                _ = preceding.changed(), if !goes_first => {}
                 () = tokio::time::sleep_until(deadline.min(Instant::now() + SLOW_ENTRY_TIME)) => {}
             }
         }
