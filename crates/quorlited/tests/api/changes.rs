@@ -401,17 +401,17 @@ async fn changes_that_are_too_large_for_the_memory_wait_and_say_so() {
     server.until(status, |answer| answer.body.contains(refusal)).await;
     assert_eq!(first_arrivals(&sink), before);
 
-    for (selection, events) in [("values=false", 100_000), ("tables=t", 1)] {
+    for (selection, events) in [("values=false", 100_002), ("tables=t", 2)] {
         let mut feed = Lines::open(&server, &format!("/db/changes?from={from}&{selection}")).await;
-        let mut most = 0;
+        let mut count = 0;
         loop {
             let message = feed.next().await;
-            most = most.max(message["events"].as_array().map_or(0, Vec::len));
+            count += message["events"].as_array().map_or(0, Vec::len);
             if message["index"] == after[0] {
                 break;
             }
         }
-        assert_eq!(most, events, "{selection}");
+        assert_eq!(count, events, "{selection}");
     }
 }
 

@@ -37,6 +37,12 @@ mod tests;
 /// Bytes of encoded changes from which an entry has several groups.
 const PART_BYTES: usize = 4 * 1024 * 1024;
 
+/// Number of values from which an entry has several groups: decoded and as JSON, each takes some 200 bytes, however short it is.
+const PART_VALUES: usize = 200_000;
+
+/// Number of values that a change counts as, beside those of its row.
+const CHANGE_VALUES: usize = 4;
+
 /// The columns that are stored, in their order.
 const COLUMNS: &str = "SELECT name FROM pragma_table_xinfo(?1) WHERE hidden<>2 ORDER BY cid";
 
@@ -271,6 +277,7 @@ impl Captured {
 
     fn clear(&mut self) {
         self.spool.truncate(0);
+        self.spool.values = 0;
         self.tables.clear();
         self.tables_valid_from = 0;
         self.savepoints.clear();
@@ -413,6 +420,8 @@ struct Spool {
     file_len: u64,
     /// Ends of the parts that are full.
     cuts: Vec<u64>,
+    /// Number of values since the last cut, with those that were undone.
+    values: usize,
 }
 
 impl Spool {
@@ -427,7 +436,9 @@ impl Spool {
                 written = self.write(piece, folder);
             }
         });
-        if self.len() - self.cuts.last().unwrap_or(&0) >= PART_BYTES as u64 {
+        self.values += CHANGE_VALUES + change.before.len() + change.after.len();
+        if self.values >= PART_VALUES || self.len() - self.cuts.last().unwrap_or(&0) >= PART_BYTES as u64 {
+            self.values = 0;
             self.cuts.push(self.len());
         }
         written

@@ -242,6 +242,19 @@ fn a_row_that_is_longer_than_a_part_comes_whole() {
     );
 }
 
+#[test]
+fn many_short_rows_come_in_parts() {
+    let mut it = Fixture::new();
+    it.changes(false, &["CREATE TABLE t(a)"]);
+    let rows = "WITH n(i) AS (SELECT 1 UNION ALL SELECT i+1 FROM n WHERE i<90000) INSERT INTO t SELECT NULL FROM n";
+    let counts: Vec<usize> = it
+        .groups(false, &[rows])
+        .iter()
+        .map(|group| group.changes.len())
+        .collect();
+    assert_eq!(counts, [40_000, 40_000, 10_000]);
+}
+
 fn rows_of(count: u32) -> String {
     format!(
         "WITH n(i) AS (SELECT 1 UNION ALL SELECT i+1 FROM n WHERE i<{count}) INSERT INTO t SELECT i, zeroblob(100000) FROM n"
