@@ -152,6 +152,11 @@ impl ForkPool {
         let snapshot = Arc::new(snapshot);
         let begun = connection.begin(&snapshot, schema_version, options, &self.limits);
         begun.map_err(limits::busy_if_refused)?;
+        // A virtual table that cannot be connected is no error.
+        if limits::memory_refusal().is_some() {
+            connection.end(&snapshot);
+            return Err(Error::Busy);
+        }
         connection.cached_connection.count_retained(&accounting);
         if let Some(pin) = &*snapshot.pin.lock() {
             pin.count_retained(&accounting);

@@ -502,6 +502,27 @@ pub(crate) fn busy_if_refused(error: Error) -> Error {
     memory_refusal().map_or(error, |_| Error::Busy)
 }
 
+/// Checks whether the running write may leave a schema that takes `bytes` of memory. Otherwise notes a shortage, so that the write waits.
+///
+/// [`check_schema_size`] counts words, but an index of a few words may hold thousands of columns. The schema may take a third of the
+/// memory for a write, since checks, backups and readers need copies of it.
+pub(crate) fn admit_schema(bytes: usize) -> bool {
+    let bytes_max = ACCOUNT.with(|account| (!account.is_read.get()).then(|| account.granted.get() / 3));
+    let Some(bytes_max) = bytes_max.filter(|bytes_max| bytes as i64 > *bytes_max) else {
+        return true;
+    };
+    disk::note(Failure {
+        operation: disk::HOLD,
+        path: None,
+        message: format!(
+            "its schema takes more than {} MB of memory, which is all that this node has for one",
+            bytes_max >> 20
+        ),
+        is_shortage: true,
+    });
+    false
+}
+
 /// Returns whether more than half of the memory for reads is taken.
 pub(crate) fn is_read_memory_scarce() -> bool {
     READS_TAKEN.load(Relaxed) > READS_MAX.load(Relaxed) / 2

@@ -255,11 +255,17 @@ fn check_room(request: &ApiRequest) -> Result<(), Box<ApiResponse>> {
 
 /// Refuses to replace the files of applications under `quorlite run`, unless the client insists.
 async fn check_applications(request: &ApiRequest) -> Result<(), Box<ApiResponse>> {
-    let is_replaced = !request.params.flag("force") && request.service().holds_applications().await.unwrap_or(false);
-    if is_replaced {
-        return Err(refuse(HOLDS_APPLICATIONS));
+    if request.params.flag("force") {
+        return Ok(());
     }
-    Ok(())
+    match request.service().holds_applications().await {
+        Ok(true) => Err(refuse(HOLDS_APPLICATIONS)),
+        Err(error) if error.kind() == FailureKind::Busy => {
+            Err(Box::new(ApiResponse::failure(StatusCode::SERVICE_UNAVAILABLE, error)))
+        }
+        // A database that cannot be read may be replaced.
+        Ok(false) | Err(_) => Ok(()),
+    }
 }
 
 fn refuse(text: &str) -> Box<ApiResponse> {

@@ -488,8 +488,10 @@ impl Service {
             let reader = node.readers();
             let reader = reader.check_out(Duration::MAX)?;
             // A table that is missing fails when the statement is prepared. One that is there may not be read.
-            let class = reader.classify("SELECT id FROM quorlite_run_app");
-            Ok(matches!(class, Class::Read | Class::Write))
+            match reader.classify("SELECT id FROM quorlite_run_app") {
+                Class::Unprepared(error) if error.message == "out of memory" => Err(sqlite::Error::Busy),
+                class => Ok(matches!(class, Class::Read | Class::Write)),
+            }
         });
         looked_up.await.map_err(|_| lost())?.map_err(failed)
     }

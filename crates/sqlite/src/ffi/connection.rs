@@ -284,15 +284,21 @@ pub(crate) fn has_deferred_violations(connection: &Connection) -> bool {
     current != 0
 }
 
-/// Returns the bytes that `connection` holds for its copy of the schema, and for its prepared statements. Visits all of them.
+/// Returns the bytes that `connection` holds for its copy of the schema, with the planner's statistics. Visits all of it.
+pub(crate) fn schema_bytes(connection: &Connection) -> usize {
+    used_bytes(connection, ffi::SQLITE_DBSTATUS_SCHEMA_USED)
+}
+
+/// Returns [`schema_bytes`] and the bytes of all prepared statements.
 pub(crate) fn retained_bytes(connection: &Connection) -> usize {
-    let bytes = [ffi::SQLITE_DBSTATUS_SCHEMA_USED, ffi::SQLITE_DBSTATUS_STMT_USED].map(|op| {
-        let (mut current, mut highest) = (0, 0);
-        // SAFETY: the handle is alive and both out pointers are valid.
-        unsafe { ffi::sqlite3_db_status(connection.handle(), op, &raw mut current, &raw mut highest, 0) };
-        usize::try_from(current).unwrap_or(0)
-    });
-    bytes.iter().sum()
+    schema_bytes(connection) + used_bytes(connection, ffi::SQLITE_DBSTATUS_STMT_USED)
+}
+
+fn used_bytes(connection: &Connection, purpose: c_int) -> usize {
+    let (mut current, mut highest) = (0, 0);
+    // SAFETY: the handle is alive and both out pointers are valid.
+    unsafe { ffi::sqlite3_db_status(connection.handle(), purpose, &raw mut current, &raw mut highest, 0) };
+    usize::try_from(current).unwrap_or(usize::MAX / 4)
 }
 
 /// Bytes of free memory that the C library may keep for each of its arenas, and that a request may leave there.

@@ -34,7 +34,7 @@ const CACHED_TEXT_BYTES_MAX: usize = 16 * 1024;
 /// Statements that take more memory are not cached: a short text has a long program if it uses a large view or trigger.
 const CACHED_STATEMENT_BYTES_MAX: c_int = 256 * 1024;
 
-/// Bytes of schema and statements that a connection may keep without being counted among the memory for reads.
+/// Bytes of schema and statements that a connection may keep without being counted.
 const UNCOUNTED_BYTES: usize = 1 << 20;
 
 /// Bytes by which the memory of a connection may have changed before it is measured again.
@@ -47,8 +47,10 @@ pub struct CachedConnection {
     /// BEGIN and COMMIT. They are not in the cache, where a user's text would find them.
     controls: RefCell<Controls>,
     connection: Connection,
-    /// The schema and the statements, as last measured. Not used for the writer.
-    retained: RefCell<HeldMemory>,
+    /// Bytes of the schema and the statements beyond [`UNCOUNTED_BYTES`], as last measured.
+    retained: Cell<usize>,
+    /// The same among the memory for reads; empty for the writer.
+    held: RefCell<HeldMemory>,
     /// Bytes that were taken or given back since they were measured.
     drift: Cell<u64>,
 }
@@ -99,25 +101,49 @@ impl CachedConnection {
             cache: RefCell::new(LruCache::new(statements_max)),
             controls: RefCell::default(),
             connection,
-            retained: RefCell::default(),
-            drift: Cell::new(0),
+            retained: Cell::new(0),
+            held: RefCell::default(),
+            drift: Cell::new(u64::MAX),
         }
     }
 
     /// Counts the schema and the cached statements among the memory for reads, until the connection is closed. Call it at the end of
     /// the work for which `accounting` was begun.
     pub(crate) fn count_retained(&self, accounting: &Accounting) {
-        self.drift.set(self.drift.get() + accounting.used().unsigned_abs());
+        self.add_drift(accounting.used().unsigned_abs());
+        self.held.borrow_mut().set(self.retained_bytes());
+    }
+
+    /// Runs `write` within `bytes_max` of memory, less what the schema and the cached statements hold already.
+    ///
+    /// # Errors
+    ///
+    /// Those of `write`.
+    pub(crate) fn write_within<T, E>(&self, bytes_max: i64, write: impl FnOnce() -> Result<T, E>) -> Result<T, E> {
+        let accounting = Accounting::write((bytes_max - self.retained_bytes() as i64).max(0));
+        let written = write();
+        // After a failure the transaction is undone, and with it changes of the schema.
+        self.add_drift(written.as_ref().map_or(u64::MAX, |_| accounting.used().unsigned_abs()));
+        written
+    }
+
+    fn add_drift(&self, bytes: u64) {
+        self.drift.set(self.drift.get().saturating_add(bytes));
+    }
+
+    /// Returns the bytes of schema and statements that count. Measures them if they may have changed much.
+    fn retained_bytes(&self) -> usize {
         if self.drift.get() > DRIFT_BYTES_MAX {
             self.drift.set(0);
             let bytes = connection::retained_bytes(&self.connection);
-            self.retained.borrow_mut().set(bytes.saturating_sub(UNCOUNTED_BYTES));
+            self.retained.set(bytes.saturating_sub(UNCOUNTED_BYTES));
         }
+        self.retained.get()
     }
 
     /// Returns whether the connection should be closed rather than kept idle, since others need the memory that it retains.
     pub(crate) fn is_costly(&self) -> bool {
-        !self.retained.borrow().is_empty() && limits::is_read_memory_scarce()
+        !self.held.borrow().is_empty() && limits::is_read_memory_scarce()
     }
 
     /// The connection underneath.

@@ -148,6 +148,9 @@ impl Readers {
             return false;
         }
         let idle = pool.state.lock().idle_for_brief.pop();
+        if idle.is_none() && limits::is_read_memory_scarce() {
+            return false;
+        }
         // Opening one is rare: they stay open, as many as threads have been here at the same time.
         let Ok(mut reader) = idle.map_or_else(|| self.open(&pool), Ok) else {
             return false;
@@ -306,7 +309,7 @@ impl Pool {
     /// Takes back a reader for brief queries.
     fn give_back_brief(&self, reader: Reader) {
         let mut state = self.state.lock();
-        if state.is_retired || !reader.is_clean() {
+        if state.is_retired || !reader.is_clean() || reader.cached_connection.is_costly() {
             drop(state);
             drop(reader);
         } else {
@@ -316,13 +319,15 @@ impl Pool {
 
     fn release_snapshot(&self) {
         let mut state = self.state.lock();
-        let broken: Vec<Reader> = state
+        let closed: Vec<Reader> = state
             .idle_for_brief
-            .extract_if(.., |reader| reader.release_snapshot().is_err())
+            .extract_if(.., |reader| {
+                reader.release_snapshot().is_err() || reader.cached_connection.is_costly()
+            })
             .collect();
         drop(state);
         // Outside the lock, as above.
-        drop(broken);
+        drop(closed);
     }
 
     /// Counts a reader as closed.

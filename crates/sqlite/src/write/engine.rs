@@ -299,14 +299,28 @@ impl<'a> Engine<'a> {
     }
 
     /// Returns the error for statements with `flags` if they have made the schema too large, or a view that nests too deeply.
+    ///
+    /// # Errors
+    ///
+    /// A shortage if this node has too little memory for the schema.
     pub(crate) fn check_schema(&self, flags: StatementFlags) -> Result<Option<StatementError>, Error> {
-        if !flags.has_any(StatementFlags::SCHEMA.and(StatementFlags::VIEWS)) {
+        if !flags.has_any(
+            StatementFlags::SCHEMA
+                .and(StatementFlags::VIEWS)
+                .and(StatementFlags::STATISTICS),
+        ) {
             return Ok(None);
         }
         self.ours("check the schema", |cached_connection| {
             let connection = cached_connection.connection();
             if let Err(message) = limits::check_schema_size(connection)? {
                 return Ok(Some(StatementError::new(message)));
+            }
+            if !limits::admit_schema(crate::ffi::connection::schema_bytes(connection)) {
+                return Err(StatementError {
+                    code: rusqlite::ffi::SQLITE_NOMEM,
+                    message: "out of memory".to_owned(),
+                });
             }
             let view = match flags.has(StatementFlags::VIEWS) {
                 true => limits::deepest_view(connection)?,

@@ -31,7 +31,6 @@ use crate::ffi::connection;
 use crate::ffi::statement::{Statement, StatementError};
 use crate::ffi::vfs::BoundClock;
 use crate::fork::ShownResult;
-use crate::limits::Accounting;
 use crate::open::Limits;
 use crate::system_tables::State;
 use crate::write::alter_column::AlterColumn;
@@ -456,7 +455,6 @@ impl Writer {
         if transaction.is_once && !is_unchanged {
             return Ok(TransactionEnd::Conflict(conflict(self.state().effect)));
         }
-        let _memory = Accounting::write(self.limits().entry_memory_max);
         let before = SessionCounters {
             last_insert_rowid: transaction.last_insert_rowid,
             changes: transaction.changes,
@@ -467,7 +465,8 @@ impl Writer {
         let engine = self.engine();
         engine.set(settings.with(Setting::ForeignKeys, transaction.foreign_keys))?;
         engine.context.has_savepoints.store(true, Relaxed);
-        let is_committed = run.repeat(engine, self.limits(), transaction, is_unchanged);
+        let repeat = || run.repeat(engine, self.limits(), transaction, is_unchanged);
+        let is_committed = (engine.cached_connection).write_within(self.limits().entry_memory_max, repeat);
         engine.context.has_savepoints.store(false, Relaxed);
         // Also after a shortage, when the same batch runs again on this connection.
         engine.set(settings)?;

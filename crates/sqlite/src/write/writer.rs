@@ -30,7 +30,6 @@ use crate::extensions::FillRandom;
 use crate::ffi::connection::{self, Backfill};
 use crate::ffi::statement::{CachedConnection, StatementError, Step};
 use crate::ffi::{functions, vfs};
-use crate::limits::Accounting;
 use crate::open::{self, Limits, Options};
 use crate::system_tables::{self, Found, State};
 use crate::wal::{self, LastClosed, Wal};
@@ -234,7 +233,6 @@ impl Writer {
         savepoint_policy: SavepointPolicy,
         retry_state: RetryState,
     ) -> Result<Conclusion, Error> {
-        let _memory = Accounting::write(self.limits().entry_memory_max);
         self.state.advance_clock(request.clock_us);
         let clock_us = self.state.clock_us;
         fault!(LocalClock, let clock_us = clock_us + i64::from(crate::write::execute::local_random() as u32));
@@ -244,7 +242,9 @@ impl Writer {
             cached_connection: &self.cached_connection,
             context: &self.context,
         };
-        let conclusion = Entry::new(engine, &mut self.state, request, savepoint_policy, &self.limits).run(retry_state);
+        let conclusion = self.cached_connection.write_within(self.limits.entry_memory_max, || {
+            Entry::new(engine, &mut self.state, request, savepoint_policy, &self.limits).run(retry_state)
+        });
         // Also after a shortage, when the same batch runs again on this connection.
         engine.set(self.settings)?;
         conclusion

@@ -340,6 +340,33 @@ fn the_size_of_the_schema_is_limited() {
 }
 
 #[test]
+fn a_schema_of_few_words_that_takes_too_much_memory_waits() {
+    let mut it = Fixture::limited(Limits {
+        entry_memory_max: 60 << 20,
+        ..Limits::default()
+    });
+    // Each index holds all columns of the primary key: 13 MB.
+    let columns: Vec<String> = (0..1000).map(|number| format!("c{number}")).collect();
+    let (unique, key) = (columns.join(" UNIQUE,"), columns.join(","));
+    let table = |name: &str| format!("CREATE TABLE {name}({unique} UNIQUE, PRIMARY KEY({key})) WITHOUT ROWID");
+    assert!(!it.execute(&table("first")).starts_with('!'));
+    let second = write(Kind::Execute, false, &[&table("second")]);
+    it.writer.begin().unwrap();
+    let Err(error) = it
+        .writer
+        .run(&second, crate::SavepointPolicy::Careful, crate::RetryState::default())
+    else {
+        panic!("the second table was created");
+    };
+    assert!(
+        error.may_succeed_later() && error.to_string().contains("its schema takes"),
+        "{error}"
+    );
+    it.writer.rollback().unwrap();
+    assert!(!it.execute("CREATE TABLE small(a)").starts_with('!'));
+}
+
+#[test]
 fn a_write_on_virtual_tables_has_no_budget() {
     let mut it = with_steps(30_000);
     it.execute("CREATE VIRTUAL TABLE f USING fts5(a)");
