@@ -24,8 +24,8 @@ const SWITCH_TIME_MAX: Duration = Duration::from_secs(5);
 /// Bytes of changes or of results that a thread of the runtime may turn into JSON: that takes less than a millisecond as a rule.
 pub const INLINE_BYTES_MAX: u64 = 32 * 1024;
 
-/// Runs `work` on so many `bytes`. If it may take long, another thread takes over the tasks and sockets of this one meanwhile: a
-/// leader whose heartbeats wait loses its leadership.
+/// Runs `work`, whose input has a length of `bytes`. Above [`INLINE_BYTES_MAX`], another thread takes over the tasks and sockets of
+/// this one meanwhile, so that Raft's heartbeats are not delayed.
 ///
 /// # Panics
 ///

@@ -152,7 +152,7 @@ impl ForkPool {
         let snapshot = Arc::new(snapshot);
         let begun = connection.begin(&snapshot, schema_version, options, &self.limits);
         begun.map_err(limits::busy_if_refused)?;
-        // A virtual table that cannot be connected is no error.
+        // `begin` ignores a virtual table that it cannot connect, even if the reason was a lack of memory.
         if limits::memory_refusal().is_some() {
             connection.end(&snapshot);
             return Err(Error::Busy);

@@ -334,7 +334,8 @@ pub(crate) fn check(sql: &str) -> Result<(), &'static str> {
     }
 }
 
-/// Checks that the schema fits into the memory of the smallest node. The inner error is the message for the client.
+/// Checks the number of words and the length of all definitions; [`admit_schema`] checks their memory.
+/// The inner error is the message for the client.
 ///
 /// # Errors
 ///

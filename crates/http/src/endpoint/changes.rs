@@ -45,7 +45,7 @@ const GATHER_TIME: Duration = Duration::from_millis(5);
 /// Bytes from which messages are sent without waiting for more.
 const CHUNK_BYTES: usize = 64 * 1024;
 
-/// Bytes of changes that a stream reads in one turn, if it shows few of them.
+/// Bytes of changes after which a stream lets the next one read, even if none of them gave a message.
 const TURN_BYTES: u64 = 1024 * 1024;
 
 /// Milliseconds after which a browser connects again.
@@ -149,7 +149,7 @@ struct ChangeSource {
 }
 
 impl ChangeSource {
-    /// Returns the messages for the next changes that there are, through `bytes_max` of the files or a little more.
+    /// Returns the messages for the next changes. Stops after the group with which `bytes_max` bytes of the files have been read.
     fn read(&mut self, bytes_max: u64) -> Result<Vec<FeedMessage>, String> {
         let mut messages = Vec::new();
         let (mut bytes, until) = (0, self.reader.bytes_read() + bytes_max);
@@ -302,7 +302,7 @@ impl<S: Source> OpenStream<S> {
     /// Renders messages, unless the memory for reads is used up: many clients that do not read would hold a copy each.
     fn chunk(&self, messages: &[FeedMessage]) -> Result<Vec<u8>, String> {
         let bytes = messages.iter().map(|message| message.json.len() as u64).sum::<u64>();
-        // Copying is a hundred times as fast as encoding.
+        // Rendering only copies, so it may have a higher threshold than encoding. The factor is an estimate.
         let chunk = run_long(bytes / 100, || self.render(messages));
         HeldMemory::default().try_set(chunk.len()).map(|()| chunk)
     }

@@ -31,7 +31,7 @@ use crate::{error, limits};
 /// Longer texts are not cached. They are bulk loads, which are rarely sent twice, and would replace many short ones.
 const CACHED_TEXT_BYTES_MAX: usize = 16 * 1024;
 
-/// Statements that take more memory are not cached: a short text has a long program if it uses a large view or trigger.
+/// Maximum memory of a cached statement. A short text has a long program if it uses a large view or trigger.
 const CACHED_STATEMENT_BYTES_MAX: c_int = 256 * 1024;
 
 /// Bytes of schema and statements that a connection may keep without being counted.
@@ -49,7 +49,7 @@ pub struct CachedConnection {
     connection: Connection,
     /// Bytes of the schema and the statements beyond [`UNCOUNTED_BYTES`], as last measured.
     retained: Cell<usize>,
-    /// The same among the memory for reads; empty for the writer.
+    /// The reservation of `retained` among the memory for reads; empty for the writer.
     held: RefCell<HeldMemory>,
     /// Bytes that were taken or given back since they were measured.
     drift: Cell<u64>,
@@ -118,7 +118,7 @@ impl CachedConnection {
     ///
     /// # Errors
     ///
-    /// Those of `write`.
+    /// The error that `write` returns.
     pub(crate) fn write_within<T, E>(&self, bytes_max: i64, write: impl FnOnce() -> Result<T, E>) -> Result<T, E> {
         let accounting = Accounting::write((bytes_max - self.retained_bytes() as i64).max(0));
         let written = write();

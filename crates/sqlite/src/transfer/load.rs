@@ -211,7 +211,7 @@ pub fn validate(
     Ok(())
 }
 
-/// Opens a file whose schema may be too large: SQLite reads all of it at once.
+/// Opens a file to be loaded, and refuses it if its schema is too large. SQLite parses the whole schema when it opens the file.
 fn open_unchecked(path: &Path, options: &Options) -> Result<Connection, Error> {
     let accounting = limits::Accounting::read();
     let connection = open::open_private(path, options).map_err(|error| match limits::memory_refusal() {

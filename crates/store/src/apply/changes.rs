@@ -428,7 +428,7 @@ impl ChangeWriter {
     ///
     /// # Errors
     ///
-    /// Those of `group`. A part of it may have been added: the caller must call [`Self::fail`].
+    /// A failure to read `group`, or a group of over 4 GiB. A part of it may have been added: the caller must call [`Self::fail`].
     fn add(&mut self, before: (u64, i64), index: u64, mut group: EncodedGroup<'_>) -> io::Result<()> {
         if self.is_lost {
             return Ok(());

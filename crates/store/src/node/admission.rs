@@ -76,7 +76,7 @@ impl Node {
             // Boxed, as the wait for a turn, to keep the future of every other write small.
             Box::pin(self.wait_for_admission(goes_first, deadline)).await?;
             proposal = proposal.at(self.inner.environment.clock.now_us());
-            // A shape that has become slow goes first only once.
+            // A quick reply adds the shape again below, so one that has become slow loses its precedence.
             if let Some(shape) = quick_shape {
                 admission.quick.remove(shape);
             }

@@ -63,7 +63,7 @@ impl Frames {
     ///
     /// # Errors
     ///
-    /// Those of the disk. No further frame can be read.
+    /// A failure to read the file. No further frame can be read.
     pub(super) fn read<T>(&mut self, decode: impl FnOnce(&mut GroupBytes<'_>) -> T) -> io::Result<Option<T>> {
         let decoded = self.read_frame(decode);
         self.failure.take().map_or(Ok(decoded), Err)

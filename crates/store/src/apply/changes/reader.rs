@@ -124,7 +124,7 @@ impl ChangeReader {
     ///
     /// # Errors
     ///
-    /// Those of the disk, and [`ErrorKind::OutOfMemory`] if the node's memory for reads does not suffice. The next call tries the
+    /// A failure to read a file, or [`ErrorKind::OutOfMemory`] if the node's memory for reads does not suffice. The next call tries the
     /// same changes again.
     pub fn read_next(&mut self, selection: &impl ChangeSelection, memory: &mut HeldMemory) -> io::Result<Option<Kept>> {
         loop {
