@@ -298,7 +298,7 @@ impl Applier {
     ///
     /// # Panics
     ///
-    /// If `batch` does not follow: an entry would take effect twice, or the log contradict the database.
+    /// If `batch` does not follow: an entry would be lost or take effect twice, or the log contradict the database.
     pub fn apply(&mut self, batch: &[Entry]) -> Result<Vec<WriteReply>, Error> {
         let mut replies = Vec::with_capacity(batch.len());
         self.apply_some(batch, &mut replies)?;
@@ -710,7 +710,7 @@ impl Applier {
         let state = self.as_open_mut().writer.state_mut();
         if let Some(applied) = state.applied {
             assert!(
-                entry.position.index > applied.index && entry.position.term >= applied.term,
+                index == applied.index + 1 && entry.position.term >= applied.term,
                 "entry {index} of term {} does not follow {} of term {}, the last one applied",
                 entry.position.term,
                 applied.index,

@@ -351,7 +351,9 @@ impl RaftStateMachine<TypeConfig> for StateMachine {
 
     async fn applied_state(&mut self) -> io::Result<(Option<LogId>, StoredMembership)> {
         let applied = self.executor.run(|applier| applier.applied()).await?;
-        if let Some(at) = applied.position {
+        // openraft asks again after it has replayed the log at the start. A node in quarantine has dropped those entries,
+        // and must apply them after it is re-seeded, so `last` must not go back.
+        if let Some(at) = applied.position.filter(|at| Some(at.index) > self.last) {
             self.fed_through(at.index);
         }
         Ok((applied.position.map(log_id), stored(applied.membership)?))

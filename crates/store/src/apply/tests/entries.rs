@@ -204,6 +204,14 @@ fn an_entry_is_never_applied_twice() {
 }
 
 #[test]
+#[should_panic(expected = "does not follow")]
+fn an_entry_is_never_left_out() {
+    let mut it = Fixture::new();
+    it.execute("CREATE TABLE t(a)");
+    let _ = it.applier().apply(&[at(3, Body::Blank)]);
+}
+
+#[test]
 fn vacuum_in_a_batch_is_applied_in_its_place() {
     let mut it = Fixture::new();
     let batch = [

@@ -136,6 +136,11 @@ fn a_key_of_a_node_that_has_missed_much_runs_once() {
     let mut it = table();
     let late = || forward(insert(1), 1, 1, 3);
     for index in [1_000_000, 2_000_000] {
+        let before = command::Position {
+            term: 1,
+            index: index - 1,
+        };
+        it.applier().as_open_mut().writer.state_mut().applied = Some(before);
         let reply = it.applier().apply(&[entry(index, late())]).unwrap().remove(0);
         assert_eq!(code(&reply), "");
     }

@@ -1,11 +1,14 @@
-//! Runs openraft's own suite for log stores and state machines, on real files.
+//! Runs openraft's own suite for log stores and state machines, on real files, and openraft's start on a node in quarantine.
 
+use std::io;
 use std::sync::Arc;
 
 use command::Position;
+use futures_util::{Stream, StreamExt, stream};
 use net::BoxFuture;
-use openraft::StorageError;
+use openraft::storage::{EntryResponder, RaftLogStorage, RaftLogStorageExt, RaftStateMachine};
 use openraft::testing::log::{StoreBuilder, Suite};
+use openraft::{EntryPayload, OptionalSend, StorageError, StorageHelper};
 use tempfile::TempDir;
 
 use crate::apply::Applier;
@@ -17,22 +20,92 @@ use crate::health::ReplicaHealth;
 use crate::member::NodeId;
 use crate::raft::log_storage::{Durable, LogStorage};
 use crate::raft::progress::NodeProgress;
-use crate::raft::proposal::TypeConfig;
-use crate::raft::state_machine::{EntrySource, StateMachine};
+use crate::raft::proposal::{Entry, LogId, SnapshotMeta, StoredMembership, TypeConfig, log_id, position};
+use crate::raft::snapshot::{Snapshot, SnapshotData};
+use crate::raft::state_machine::{EntrySource, StateMachine, applicable};
 
 /// The suite purges what it never applied, which the database would rightly refuse.
 struct Anything;
 
 impl Durable for Anything {
-    fn through(&self, _at: Position) -> BoxFuture<'_, std::io::Result<()>> {
+    fn through(&self, _at: Position) -> BoxFuture<'_, io::Result<()>> {
         Box::pin(async { Ok(()) })
+    }
+}
+
+/// The suite leaves out entries, which apply rightly refuses. This state machine applies blank ones in their places.
+struct WithoutGaps(StateMachine);
+
+impl RaftStateMachine<TypeConfig> for WithoutGaps {
+    type SnapshotData = SnapshotData;
+    type SnapshotBuilder = <StateMachine as RaftStateMachine<TypeConfig>>::SnapshotBuilder;
+
+    async fn apply<Strm>(&mut self, mut entries: Strm) -> io::Result<()>
+    where
+        Strm: Stream<Item = io::Result<EntryResponder<TypeConfig>>> + Unpin + OptionalSend,
+    {
+        let mut filled = Vec::new();
+        let mut last = self.0.applied_state().await?.0.as_ref().map(position);
+        while let Some((entry, responder)) = entries.next().await.transpose()? {
+            if let Some(Position { term, index }) = last {
+                let missing = index + 1..entry.log_id.index;
+                filled.extend(missing.map(|index| Ok((blank(Position { term, index }), None))));
+            }
+            last = Some(position(&entry.log_id));
+            filled.push(Ok((entry, responder)));
+        }
+        self.0.apply(stream::iter(filled)).await
+    }
+
+    async fn applied_state(&mut self) -> io::Result<(Option<LogId>, StoredMembership)> {
+        self.0.applied_state().await
+    }
+
+    async fn get_snapshot_builder(&mut self) -> Self::SnapshotBuilder {
+        self.0.get_snapshot_builder().await
+    }
+
+    async fn install_snapshot(&mut self, meta: &SnapshotMeta, snapshot: SnapshotData) -> io::Result<()> {
+        self.0.install_snapshot(meta, snapshot).await
+    }
+
+    async fn get_current_snapshot(&mut self) -> io::Result<Option<Snapshot>> {
+        self.0.get_current_snapshot().await
+    }
+}
+
+fn blank(at: Position) -> Entry {
+    Entry {
+        log_id: log_id(at),
+        payload: EntryPayload::Blank,
     }
 }
 
 struct Builder;
 
-impl StoreBuilder<TypeConfig, LogStorage, StateMachine, TempDir> for Builder {
-    async fn build(&self) -> Result<(TempDir, LogStorage, StateMachine), StorageError<TypeConfig>> {
+impl StoreBuilder<TypeConfig, LogStorage, WithoutGaps, TempDir> for Builder {
+    async fn build(&self) -> Result<(TempDir, LogStorage, WithoutGaps), StorageError<TypeConfig>> {
+        let Fixture {
+            dir,
+            log,
+            state_machine,
+            ..
+        } = Fixture::new();
+        Ok((dir, log, WithoutGaps(state_machine)))
+    }
+}
+
+/// A log and a state machine on new files.
+struct Fixture {
+    log: LogStorage,
+    state_machine: StateMachine,
+    databases: Arc<Databases>,
+    progress: Arc<NodeProgress>,
+    dir: TempDir,
+}
+
+impl Fixture {
+    fn new() -> Self {
         let dir = tempfile::tempdir().expect("a temporary directory");
         let disk = Arc::new(log::FsDisk::new(dir.path().join("log")).expect("a log directory"));
         let (log, flusher) = log::open(disk, log::Options::default()).expect("a new log");
@@ -48,15 +121,44 @@ impl StoreBuilder<TypeConfig, LogStorage, StateMachine, TempDir> for Builder {
             log: log.clone(),
             runner: Runner::Threads,
         };
-        Ok((
-            dir,
+        let flags = Flags::new(&config);
+        let state_machine = StateMachine::new(executor, databases.clone(), progress.clone(), flags, entry_source);
+        Self {
             log,
-            StateMachine::new(executor, databases, progress, Flags::new(&config), entry_source),
-        ))
+            state_machine,
+            databases,
+            progress,
+            dir,
+        }
     }
 }
 
 #[tokio::test]
 async fn log_and_state_machine_pass_openrafts_suite() {
     Suite::test_all(Builder).await.expect("openraft's storage suite");
+}
+
+#[tokio::test]
+async fn a_node_that_starts_in_quarantine_applies_the_entries_that_its_new_database_lacks() {
+    let mut it = Fixture::new();
+    let at = |index| Position { term: 1, index };
+    let blank = |index| blank(at(index));
+    it.log.blocking_append((0..=5).map(blank)).await.expect("appended");
+    it.log.save_committed(Some(log_id(at(5)))).await.expect("saved");
+    it.state_machine.replay().await.expect("applied");
+    it.log.blocking_append((6..=9).map(blank)).await.expect("appended");
+    it.log.save_committed(Some(log_id(at(9)))).await.expect("saved");
+    let generation = it.databases.current().number();
+    it.progress.health.quarantine.enter(generation, "for this test");
+    let mut start = StorageHelper::new(&mut it.log, &mut it.state_machine).with_id(1_u64);
+    start.get_initial_state().await.expect("started");
+
+    // The leader has applied less than is committed: it holds entry 8, say.
+    let building = it.databases.begin().expect("a new generation");
+    let mut leader = Applier::open(&building.database(), it.databases.options()).expect("a writer");
+    let entries: Vec<_> = (0..=7).map(|index| applicable(&blank(index))).collect();
+    leader.apply(&entries).expect("applied");
+    drop(leader);
+    it.state_machine.seed(building, at(7)).await.expect("re-seeded");
+    assert_eq!(*it.progress.applied.borrow(), 9);
 }
