@@ -59,6 +59,7 @@ CREATE TABLE sqlite_quorlite_windows(
 const CREATE_LOADS: &str = "
 CREATE TABLE IF NOT EXISTS sqlite_quorlite_loads(id INTEGER PRIMARY KEY, bytes INTEGER NOT NULL, used INTEGER NOT NULL);
 ";
+const DEFINITIONS: &str = "SELECT sql FROM sqlite_schema WHERE substr(name, 1, 15)='sqlite_quorlite'";
 const READ: &str = "SELECT format, term, idx, effect, clock_us, last_rowid, changes, total_changes, membership_term, \
                     membership_idx, membership, settings, skips FROM sqlite_quorlite WHERE id=1";
 const WRITE: &str = "REPLACE INTO sqlite_quorlite(id, format, term, idx, effect, clock_us, last_rowid, changes, \
@@ -185,6 +186,17 @@ pub fn create(connection: &Connection, state: &State) -> Result<(), Error> {
 /// [`Error::Sqlite`] when SQLite refuses.
 pub fn complete(connection: &Connection) -> Result<(), Error> {
     under_writable_schema(connection, |connection| connection.execute_batch(CREATE_LOADS))
+}
+
+/// Checks whether the definition of one of our tables differs from what [`create`] has stored. No statement can change it, so
+/// the page that holds it is damaged then.
+pub(crate) fn has_damaged_definition(connection: &CachedConnection) -> bool {
+    let created = [CREATE, &CREATE_LOADS.replace("IF NOT EXISTS ", "")].concat();
+    let mut missing: Vec<&str> = created.trim().split_terminator(';').map(str::trim).collect();
+    let read = visit(connection, DEFINITIONS, &[], |row| {
+        missing.retain(|sql| row != [CellRef::Text(sql.as_bytes())]);
+    });
+    read.is_ok() && !missing.is_empty()
 }
 
 /// Runs `act` while SQLite lets `connection` change tables whose names are reserved.

@@ -138,6 +138,7 @@ impl<'a> Engine<'a> {
                 // user's statement before, although SQLite's check finds none: SQLite then refuses all writes of the
                 // transaction.
                 ffi::SQLITE_CORRUPT | ffi::SQLITE_NOTADB => Error::Unsound { what, message },
+                _ if self.unwatched(system_tables::has_damaged_definition) => Error::Unsound { what, message },
                 _ => Error::Node { what, message },
             }
         })

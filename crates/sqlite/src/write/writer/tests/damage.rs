@@ -13,6 +13,7 @@ use crate::disk::{self, Action, FileFaults};
 use crate::error::Error;
 use crate::ffi::vfs;
 use crate::open::Options;
+use crate::system_tables::has_damaged_definition;
 use crate::wal::Checkpointer;
 use crate::write::writer::Writer;
 
@@ -380,4 +381,27 @@ fn a_wal_that_started_over_owes_the_old_high_water_mark_nothing() {
     let mut headed = old;
     headed.wal.as_mut().unwrap()[..HEADER_BYTES].copy_from_slice(&new.wal.as_ref().unwrap()[..HEADER_BYTES]);
     assert_eq!(headed.open().unwrap(), ENTRIES);
+}
+
+#[test]
+fn a_flipped_bit_in_the_definition_of_one_of_our_tables_is_damage() {
+    let mut fixture = filled();
+    assert!(!fixture.writer.engine().unwatched(has_damaged_definition));
+    fixture.writer.finish_checkpoint().unwrap();
+    let path = fixture.path();
+    drop(fixture.writer);
+    // Removes the WAL, so that the page is read from the file.
+    Connection::open(&path)
+        .unwrap()
+        .execute_batch("SELECT * FROM t")
+        .unwrap();
+    let mut bytes = std::fs::read(&path).unwrap();
+    let column = bytes.windows(10).position(|text| text == b"reply BLOB").unwrap();
+    bytes[column] ^= 1;
+    std::fs::write(&path, bytes).unwrap();
+    let error = Writer::open(&path, &fixture.options)
+        .unwrap()
+        .find_reply(1)
+        .unwrap_err();
+    assert!(matches!(error, Error::Unsound { .. }), "{error}");
 }
