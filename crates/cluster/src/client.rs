@@ -9,14 +9,14 @@ use std::sync::atomic::{AtomicBool, AtomicU64, Ordering};
 use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
 use std::time::Duration;
 
-use bytes::{Bytes, BytesMut};
+use bytes::Bytes;
 use futures_util::{StreamExt, stream};
 use net::{BoxFuture, Channel, Dial, Duplex, FRAME_BYTES_MAX, count};
 use prost::Message;
 use service::operation::{self, ForwardedRequest};
 use service::read::Chunks;
 use service::route::{Description, PeerCounters, PeerError, Peers, RouteError};
-use service::{Access, Body, Broken, Permission};
+use service::{Access, Body, Broken, HeldMemory, Permission, held};
 use store::member::Peer;
 use tokio::runtime::Handle;
 use tokio::sync::{mpsc, oneshot};
@@ -638,14 +638,15 @@ impl Pieces {
         if !piece.continues {
             return Ok(Some(piece.bytes));
         }
-        let mut chunk = BytesMut::from(&piece.bytes[..]);
+        let (mut chunk, mut memory) = (piece.bytes.to_vec(), HeldMemory::default());
         loop {
             let Some(piece) = self.piece().await? else {
                 return Err(Broken("the answer ended within a chunk".to_owned()));
             };
+            memory.try_set(chunk.len() + piece.bytes.len()).map_err(Broken)?;
             chunk.extend_from_slice(&piece.bytes);
             if !piece.continues {
-                return Ok(Some(chunk.freeze()));
+                return Ok(Some(held(chunk)));
             }
         }
     }

@@ -315,13 +315,17 @@ impl Connection {
 
     async fn answer(&self, number: u64, answer: Result<operation::Answer, RouteError>) {
         match answer {
-            Ok(operation::Answer::Reply(reply)) => {
-                self.whole(number, Content::Reply, reply.encode_to_vec().into()).await
+            Ok(operation::Answer::Reply(mut reply)) => {
+                // Apply does not wait until long replies are sent, so their number must be limited here.
+                if service::HeldMemory::default()
+                    .try_set(service::reply_bytes(&reply))
+                    .is_err()
+                {
+                    reply = service::sql::without_results(reply.index);
+                }
+                self.whole(number, Content::Reply, encoded(reply)).await;
             }
-            Ok(operation::Answer::Transaction(reply)) => {
-                self.whole(number, Content::Transaction, reply.encode_to_vec().into())
-                    .await;
-            }
+            Ok(operation::Answer::Transaction(reply)) => self.whole(number, Content::Transaction, encoded(reply)).await,
             Ok(operation::Answer::Body(Body::Whole(bytes))) => self.whole(number, Content::Body, bytes).await,
             Ok(operation::Answer::Body(Body::Stream(mut chunks))) => {
                 let mut frames = Frames::new(self, number, Content::Body);
@@ -364,6 +368,15 @@ impl Connection {
         }
         self.streams().remove(&number);
     }
+}
+
+/// Encodes a reply, which counts among the memory for reads until it is sent.
+#[expect(
+    clippy::needless_pass_by_value,
+    reason = "the reply must not stay in memory beside its encoding"
+)]
+fn encoded(reply: impl Message) -> Bytes {
+    service::held(reply.encode_to_vec())
 }
 
 /// The frames of an answer that streams.

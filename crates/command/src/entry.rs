@@ -32,6 +32,18 @@ impl Command {
         }
     }
 
+    /// Returns the sum of [`Statement::overhead_bytes`] over all statements.
+    pub fn overhead_bytes(&self) -> usize {
+        match &self.action {
+            Some(Action::Write(write)) => write.statements.iter().map(Statement::overhead_bytes).sum(),
+            Some(Action::Transaction(transaction)) => {
+                let statements = transaction.statements.iter().flat_map(|stamped| &stamped.statement);
+                statements.map(Statement::overhead_bytes).sum()
+            }
+            _ => 0,
+        }
+    }
+
     /// Returns the time of the proposal, in microseconds since 1970 UTC, if the result depends on it.
     pub fn clock_us(&self) -> Option<i64> {
         match &self.action {

@@ -90,6 +90,19 @@ pub struct Statement {
     pub condition: Option<RowCondition>,
 }
 
+impl Statement {
+    /// Bytes that a statement counts with beyond its encoding. With its result it takes about twice as much in memory.
+    pub const OVERHEAD_BYTES: usize = 128;
+
+    /// Bytes that a parameter counts with beyond its encoding. It takes about twice as much in memory.
+    pub const PARAMETER_OVERHEAD_BYTES: usize = 32;
+
+    /// Returns the bytes that this statement and its parameters count with beyond their encoding.
+    pub fn overhead_bytes(&self) -> usize {
+        Self::OVERHEAD_BYTES + self.parameters.len() * Self::PARAMETER_OVERHEAD_BYTES
+    }
+}
+
 /// A condition on the number of rows that a statement changes, as SQLite's `changes()` counts them.
 #[derive(Clone, Copy, PartialEq, Eq, prost::Message)]
 pub struct RowCondition {

@@ -50,6 +50,16 @@ pub enum CellRef<'a> {
     Blob(&'a [u8]),
 }
 
+impl CellRef<'_> {
+    /// Returns the length of a text or BLOB; 0 for other values.
+    pub fn bytes(&self) -> usize {
+        match self {
+            Self::Null | Self::Integer(_) | Self::Real(_) => 0,
+            Self::Text(bytes) | Self::Blob(bytes) => bytes.len(),
+        }
+    }
+}
+
 impl<'a> From<&'a Cell> for CellRef<'a> {
     fn from(cell: &'a Cell) -> Self {
         match &cell.value {
@@ -71,6 +81,14 @@ pub struct Columns {
     pub types: Vec<String>,
     /// The table that a column comes from unchanged; empty for an expression. Filled only when asked for.
     pub tables: Vec<String>,
+}
+
+impl Columns {
+    /// Returns the length of all names, types and tables.
+    pub fn bytes(&self) -> usize {
+        let texts = self.names.iter().chain(&self.types).chain(&self.tables);
+        texts.map(String::len).sum()
+    }
 }
 
 /// The end of a result.
@@ -206,7 +224,16 @@ impl RowSink for RowEncoder {
 /// # Errors
 ///
 /// [`Malformed`]: the events before the malformed one were shown.
-pub fn replay(chunk: &[u8], sink: &mut dyn RowSink) -> Result<Replayed, Malformed> {
+pub fn replay(mut chunk: &[u8], sink: &mut dyn RowSink) -> Result<Replayed, Malformed> {
+    replay_part(&mut chunk, sink)
+}
+
+/// Replays like [`replay`]. If `sink` stops the replay, `chunk` is left with the events that were not shown.
+///
+/// # Errors
+///
+/// See [`replay`].
+pub fn replay_part(chunk: &mut &[u8], sink: &mut dyn RowSink) -> Result<Replayed, Malformed> {
     let mut reader = Reader(chunk);
     let mut cells = Vec::new();
     while let Some((event, rest)) = reader.0.split_first() {
@@ -240,6 +267,7 @@ pub fn replay(chunk: &[u8], sink: &mut dyn RowSink) -> Result<Replayed, Malforme
             _ => return Err(Malformed),
         };
         if flow.is_break() {
+            *chunk = reader.0;
             return Ok(Replayed::Stopped);
         }
     }

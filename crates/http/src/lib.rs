@@ -39,8 +39,8 @@ pub use service::duration;
 #[cfg(test)]
 mod tests;
 
-/// Bytes of bodies that may be in memory at a time, except for streamed ones. Further requests are refused.
-const BODIES_BYTES_MAX: usize = 512 * 1024 * 1024;
+/// Bytes of bodies that may be in memory at a time on a large machine, except for streamed ones. Further requests are refused.
+const BODIES_BYTES_MAX: u64 = 2 << 30;
 
 /// The API's configuration.
 #[derive(Clone, Debug)]
@@ -87,6 +87,8 @@ pub struct ApiState {
     pub started_at: Instant,
     /// Room for bodies.
     bodies: Arc<Semaphore>,
+    /// Bytes of that room: as many as reads may take, and at least enough for the longest body.
+    bodies_bytes_max: usize,
     last_backup: Mutex<Option<SystemTime>>,
     /// Samples for the charts of the last 15 minutes.
     pub(crate) history: History,
@@ -100,12 +102,16 @@ pub struct ApiState {
 impl ApiState {
     /// Creates the state of an API in front of `service`.
     pub fn new(options: Options, service: Service) -> Self {
+        let longest = options.body_bytes_max.saturating_add(json::reader::OVERHEAD_BYTES_MAX);
+        let share = service::read_memory_max().min(BODIES_BYTES_MAX) as usize;
+        let bodies_bytes_max = share.max(longest).min(Semaphore::MAX_PERMITS);
         Self {
             options,
             service,
             started: SystemTime::now(),
             started_at: Instant::now(),
-            bodies: Arc::new(Semaphore::new(BODIES_BYTES_MAX)),
+            bodies: Arc::new(Semaphore::new(bodies_bytes_max)),
+            bodies_bytes_max,
             last_backup: Mutex::default(),
             history: History::default(),
             live_queries: LiveQueries::default(),
@@ -138,7 +144,7 @@ impl ApiState {
 
     /// Returns the bytes of bodies in memory.
     pub fn body_bytes(&self) -> usize {
-        BODIES_BYTES_MAX - self.bodies.available_permits()
+        self.bodies_bytes_max - self.bodies.available_permits()
     }
 
     /// Records that a backup was handed out at `time`.

@@ -16,7 +16,8 @@ use command::changes::Change;
 use command::request::Statement;
 use command::rows::{CellRef, Columns, End, ReadEnd, RowSink};
 use futures_util::StreamExt;
-use service::changes::{ChangeReader, Kept, WithoutValues, run_long};
+use service::changes::{ChangeReader, Kept, WithoutValues};
+use service::read::run_long;
 use service::{
     Body, Caller, Encoder, Error, FailureKind, HeldMemory, Identity, Read, ReadLevel, Service, Sql, Unencodable,
 };
@@ -27,7 +28,7 @@ use crate::ApiState;
 use crate::endpoint::changes::Source;
 use crate::json::changes::{FeedMessage, write_cell};
 use crate::json::results::SHOWN_INDEX;
-use crate::json::writer::{Pretty, Writer};
+use crate::json::writer::{Pretty, Writer, value_bytes_max};
 
 #[cfg(test)]
 mod tests;
@@ -467,16 +468,17 @@ impl Runner {
                 let (mut lines, mut rows) = (Vec::new(), 0);
                 while let Some(chunk) = chunks.next().await {
                     let chunk = chunk.map_err(|broken| Some(broken.0))?;
-                    lines.extend_from_slice(&chunk);
-                    rows += chunk.split(|byte| *byte == b'\n').count();
-                    // The message about a change may hold each row once more.
-                    memory.try_set(2 * lines.len() + rows * ROW_BYTES).map_err(Some)?;
-                    if lines.len() > RESULT_BYTES_MAX {
+                    let bytes = lines.len() + chunk.len();
+                    if bytes > RESULT_BYTES_MAX {
                         return Err(Some(format!(
                             "the result has more than {} MiB, and is too long to be watched: select less",
                             RESULT_BYTES_MAX >> 20
                         )));
                     }
+                    rows += chunk.split(|byte| *byte == b'\n').count();
+                    // The message about a change may hold each row once more.
+                    memory.try_set(2 * bytes + rows * ROW_BYTES).map_err(Some)?;
+                    lines.extend_from_slice(&chunk);
                 }
                 lines
             }
@@ -534,11 +536,11 @@ impl ResultLines {
     }
 
     fn array(&mut self, write: impl FnOnce(&mut Writer)) {
-        let mut json = Writer::new(Pretty::No);
+        let mut json = Writer::appending_to(std::mem::take(&mut self.out));
         json.begin_array();
         write(&mut json);
         json.end_array();
-        self.out.extend_from_slice(&json.out);
+        self.out = json.out;
     }
 }
 
@@ -585,6 +587,15 @@ impl RowSink for ResultLines {
 impl Encoder for ResultLines {
     fn pending(&self) -> usize {
         self.out.len()
+    }
+
+    fn row_bytes_max(&self, cells: &[CellRef<'_>]) -> usize {
+        let key = self.places.iter().map(|place| &cells[*place]);
+        key.chain(cells).copied().map(value_bytes_max).sum()
+    }
+
+    fn reserve(&mut self, bytes: usize) {
+        self.out.reserve(bytes);
     }
 
     fn take(&mut self) -> Vec<u8> {

@@ -7,12 +7,13 @@ use std::sync::atomic::AtomicU64;
 use std::time::Duration;
 
 use bytes::{Bytes, BytesMut};
-use command::request::{ClientKey, Key, KeyOrigin};
+use command::request::{ClientKey, Key, KeyOrigin, Statement};
 use http_body_util::BodyExt;
 use hyper::body::{Body as _, Incoming};
 use hyper::header::{AsHeaderName, CONTENT_LENGTH, CONTENT_TYPE, HeaderName};
 use hyper::{HeaderMap, Method, StatusCode, Uri};
 use service::counters::{Requests, count};
+use service::read::run_long;
 use service::{Caller, ReadLevel, Service, duration};
 use tokio::runtime::Handle;
 use tokio::sync::OwnedSemaphorePermit;
@@ -20,6 +21,7 @@ use tokio::time::{Instant, timeout};
 
 use crate::ApiState;
 use crate::connection_limits::Busy;
+use crate::json::reader::{OVERHEAD_BYTES_MAX, count_items};
 use crate::json::results::Style;
 use crate::response::{self, ApiResponse};
 
@@ -33,6 +35,22 @@ mod tests {
 
 /// The error for a request whose body finds no room in memory.
 const NO_ROOM: &str = "too many request bodies in memory; try again later";
+
+/// Bytes of a body, with its overhead, that need no room: small requests go on while large ones take all of it.
+const SMALL_BODY_BYTES: usize = 16 * 1024;
+
+/// Bytes of a body that holds options and no statements.
+const SHORT_BODY_BYTES_MAX: usize = 1 << 20;
+
+/// Estimates the bytes that `json` counts with beyond its length once it is parsed. Most items are parameters, some are statements.
+pub(crate) fn parsing_overhead(json: &[u8]) -> usize {
+    const ESTIMATED_BYTES_MIN: usize = 1024;
+    if json.len() < ESTIMATED_BYTES_MIN {
+        return 0;
+    }
+    let item_bytes = 2 * Statement::PARAMETER_OVERHEAD_BYTES;
+    count_items(json).saturating_mul(item_bytes).min(OVERHEAD_BYTES_MAX)
+}
 
 /// A request whose query string has been checked, and whose route was found.
 pub struct ApiRequest {
@@ -76,10 +94,23 @@ impl ApiRequest {
     ///
     /// The answer, when it is too long or breaks off.
     pub async fn read_body(&mut self) -> Result<Bytes, ApiResponse> {
+        self.read_body_within(self.state.options.body_bytes_max).await
+    }
+
+    /// Reads a body that holds options and no statements.
+    ///
+    /// # Errors
+    ///
+    /// See [`Self::read_body`].
+    pub async fn read_short_body(&mut self) -> Result<Bytes, ApiResponse> {
+        self.read_body_within(self.state.options.body_bytes_max.min(SHORT_BODY_BYTES_MAX))
+            .await
+    }
+
+    async fn read_body_within(&mut self, most: usize) -> Result<Bytes, ApiResponse> {
         let Some(mut body) = self.body.take() else {
             return Ok(Bytes::new());
         };
-        let most = self.state.options.body_bytes_max;
         let mut first = Bytes::new();
         let mut more: Vec<u8> = Vec::new();
         while let Some(data) = body.next().await.map_err(response::body)? {
@@ -87,12 +118,8 @@ impl ApiRequest {
                 let text = format!("request body is longer than {most} bytes");
                 return Err(ApiResponse::failure(StatusCode::PAYLOAD_TOO_LARGE, text));
             }
-            let Some(room) = self.state.body_room(data.len()) else {
+            if !self.take_room(data.len(), first.len() + more.len()) {
                 return Err(response::retry_later(NO_ROOM));
-            };
-            match &mut self.room {
-                Some(held) => held.merge(room),
-                None => self.room = Some(room),
             }
             if first.is_empty() && more.is_empty() {
                 // Most bodies are complete here, and are not copied.
@@ -105,7 +132,22 @@ impl ApiRequest {
             }
             more.extend_from_slice(&data);
         }
-        Ok(if more.is_empty() { first } else { more.into() })
+        let body = if more.is_empty() { first } else { more.into() };
+        let overhead = run_long(body.len() as u64 / 32, || parsing_overhead(&body));
+        match overhead == 0 || self.take_room(overhead, body.len()) {
+            true => Ok(body),
+            false => Err(response::retry_later(NO_ROOM)),
+        }
+    }
+
+    /// Takes room for `bytes` more of a body that has counted `before`. Returns false if the request must be refused.
+    fn take_room(&mut self, bytes: usize, before: usize) -> bool {
+        match (self.state.body_room(bytes), &mut self.room) {
+            (Some(room), Some(held)) => held.merge(room),
+            (Some(room), None) => self.room = Some(room),
+            (None, _) => return before + bytes <= SMALL_BODY_BYTES,
+        }
+        true
     }
 
     /// Returns the length of the body that the client declares.

@@ -14,7 +14,7 @@ use command::request::Failure;
 use hyper::StatusCode;
 use hyper::body::{Body, Frame, SizeHint};
 use hyper::header::{HeaderMap, HeaderValue};
-use service::{Broken, Error, FailureKind, HeldMemory, NOT_APPENDED, OUTCOME_UNKNOWN};
+use service::{Broken, Error, FailureKind, NOT_APPENDED, OUTCOME_UNKNOWN, held};
 
 use crate::json::results::{Form, Results, Style, Tail};
 use crate::json::writer::{Pretty, Writer};
@@ -147,28 +147,6 @@ impl From<Vec<u8>> for Payload {
     fn from(bytes: Vec<u8>) -> Self {
         held(bytes).into()
     }
-}
-
-/// Bytes of an answer, which count among the memory for reads until the client has taken them.
-struct HeldBytes {
-    bytes: Vec<u8>,
-    _memory: HeldMemory,
-}
-
-impl AsRef<[u8]> for HeldBytes {
-    fn as_ref(&self) -> &[u8] {
-        &self.bytes
-    }
-}
-
-/// Converts `bytes`, and counts them among the memory for reads for as long as they exist.
-pub fn held(bytes: Vec<u8>) -> Bytes {
-    if bytes.len() < HeldMemory::STEP_BYTES {
-        return bytes.into();
-    }
-    let mut memory = HeldMemory::default();
-    memory.set(bytes.len());
-    Bytes::from_owner(HeldBytes { bytes, _memory: memory })
 }
 
 impl Body for Payload {

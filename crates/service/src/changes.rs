@@ -21,22 +21,6 @@ const CAPTURE_PAUSE: Duration = Duration::from_millis(20);
 /// Maximum time for the entry that has changes captured.
 const SWITCH_TIME_MAX: Duration = Duration::from_secs(5);
 
-/// Bytes of changes or of results that a thread of the runtime may turn into JSON: that takes less than a millisecond as a rule.
-pub const INLINE_BYTES_MAX: u64 = 32 * 1024;
-
-/// Runs `work`, whose input has a length of `bytes`. Above [`INLINE_BYTES_MAX`], another thread takes over the tasks and sockets of
-/// this one meanwhile, so that Raft's heartbeats are not delayed.
-///
-/// # Panics
-///
-/// On a runtime of one thread, with more than [`INLINE_BYTES_MAX`].
-pub fn run_long<T>(bytes: u64, work: impl FnOnce() -> T) -> T {
-    match bytes <= INLINE_BYTES_MAX {
-        true => work(),
-        false => tokio::task::block_in_place(work),
-    }
-}
-
 impl Service {
     /// Returns a reader of the row changes after entry `after`, or of those from now on.
     ///

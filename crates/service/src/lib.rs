@@ -55,9 +55,9 @@ pub use crate::read::{Body, Broken, Encoder, Syntax, Unencodable};
 pub use crate::transfer::{Boot, Load};
 pub use auth::{Access, Credentials, Denied, Identity, Permission, Permissions, network};
 pub use command::request::ReadLevel;
-pub use sqlite::StatementDescription;
-pub use sqlite::limits::HeldMemory;
+pub use sqlite::limits::{HeldMemory, held, read_memory_max};
 pub use sqlite::transfer::load::is_database;
+pub use sqlite::{StatementDescription, reply_bytes};
 pub use store::error::WriteOutcome;
 
 /// The version of this release, as clients and operators see it.

@@ -54,7 +54,7 @@ const TRY_TIMEOUT: Duration = Duration::from_secs(30);
 const PAUSE: Duration = Duration::from_millis(100);
 
 /// The error code of a repeated write whose reply is no longer stored. It was applied.
-const REPLY_NOT_KEPT: &str = "reply_not_kept";
+pub(crate) const REPLY_NOT_KEPT: &str = "reply_not_kept";
 
 /// The queue of a node.
 pub struct Queue {

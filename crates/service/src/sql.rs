@@ -27,6 +27,16 @@ use crate::{Backend, Caller, Served, Service, authorize};
 #[cfg(test)]
 mod tests;
 
+/// Returns the reply to the write at `index` whose results this node has no memory to send.
+pub fn without_results(index: u64) -> WriteReply {
+    let text = "the request has run, and its changes are not undone, but its results take more memory than this node has \
+                left for reads: do not send it again, read the rows with a query";
+    WriteReply {
+        index,
+        ..WriteReply::failed(text, crate::queue::REPLY_NOT_KEPT)
+    }
+}
+
 impl Service {
     /// Runs writes.
     ///

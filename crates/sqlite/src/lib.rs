@@ -56,7 +56,7 @@ pub use crate::write::changes::EncodedGroup;
 pub use crate::write::execute::{Conclusion, Ran, RetryState, SavepointPolicy};
 pub use crate::write::script::ScriptEnd;
 pub use crate::write::transaction::{CONFLICT_CODE, TransactionEnd};
-pub use crate::write::values::result_bytes;
+pub use crate::write::values::{reply_bytes, result_bytes};
 pub use crate::write::writer::{Interrupt, Writer};
 
 /// Returns the version of the SQLite that is compiled in, such as `3.54.0`.

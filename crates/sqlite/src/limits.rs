@@ -16,6 +16,7 @@ use std::collections::{BTreeMap, BTreeSet};
 use std::sync::atomic::AtomicI64;
 use std::sync::atomic::Ordering::Relaxed;
 
+use bytes::Bytes;
 use command::sql;
 use rusqlite::limits::Limit;
 use rusqlite::{Connection, Row};
@@ -524,6 +525,11 @@ pub(crate) fn admit_schema(bytes: usize) -> bool {
     false
 }
 
+/// Returns the bytes of memory that all reads together may take.
+pub fn read_memory_max() -> u64 {
+    READS_MAX.load(Relaxed).unsigned_abs()
+}
+
 /// Returns whether more than half of the memory for reads is taken.
 pub(crate) fn is_read_memory_scarce() -> bool {
     READS_TAKEN.load(Relaxed) > READS_MAX.load(Relaxed) / 2
@@ -652,6 +658,28 @@ impl HeldMemory {
 impl Drop for HeldMemory {
     fn drop(&mut self) {
         self.set(0);
+    }
+}
+
+/// Converts `bytes`, and counts them among the memory for reads for as long as they exist.
+pub fn held(bytes: Vec<u8>) -> Bytes {
+    if bytes.len() < HeldMemory::STEP_BYTES {
+        return bytes.into();
+    }
+    let mut memory = HeldMemory::default();
+    memory.set(bytes.len());
+    Bytes::from_owner(HeldBytes { bytes, _memory: memory })
+}
+
+/// Bytes of an answer, which count among the memory for reads until the client has taken them.
+struct HeldBytes {
+    bytes: Vec<u8>,
+    _memory: HeldMemory,
+}
+
+impl AsRef<[u8]> for HeldBytes {
+    fn as_ref(&self) -> &[u8] {
+        &self.bytes
     }
 }
 

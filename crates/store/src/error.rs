@@ -82,7 +82,7 @@ pub enum Error {
     /// The request is too large for one log entry.
     #[error("request of {bytes} bytes is too large: the limit is {limit}; split it into several")]
     TooLarge {
-        /// Encoded size of the request, in bytes.
+        /// Size of the request: its encoding, and some bytes for each statement and parameter.
         bytes: usize,
         /// The limit.
         limit: usize,

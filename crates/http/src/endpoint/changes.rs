@@ -12,7 +12,8 @@ use bytes::Bytes;
 use futures_util::stream;
 use hyper::StatusCode;
 use hyper::header::{ACCEPT, CACHE_CONTROL, HeaderMap, HeaderValue};
-use service::changes::{ChangeReader, INLINE_BYTES_MAX, Kept, run_long};
+use service::changes::{ChangeReader, Kept};
+use service::read::{INLINE_BYTES_MAX, run_long};
 use service::{Body, Broken, Credentials, Error, FailureKind, HeldMemory, Identity, Permission};
 use tokio::time::Instant;
 
@@ -225,7 +226,7 @@ fn stream(request: &ApiRequest, source: impl Source) -> ApiResponse {
     let chunks = stream::unfold(Some(open), |open| async move {
         let mut open = open?;
         let (chunk, goes_on) = open.next_chunk().await?;
-        let chunk: Result<Bytes, Broken> = Ok(response::held(chunk));
+        let chunk: Result<Bytes, Broken> = Ok(service::held(chunk));
         Some((chunk, goes_on.then_some(open)))
     });
     let mut headers = HeaderMap::new();

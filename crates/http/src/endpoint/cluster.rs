@@ -221,7 +221,7 @@ async fn step_down(request: &mut ApiRequest) -> ApiResponse {
 /// Reads from the body which node to hand over to; empty for whichever is ready.
 async fn target(request: &mut ApiRequest) -> Result<String, ApiResponse> {
     let is_json = request.header(CONTENT_TYPE) == Some("application/json");
-    let body = request.read_body().await?;
+    let body = request.read_short_body().await?;
     // `curl -d` says that an object is a form.
     if body.is_empty() || !is_json && !body.trim_ascii_start().starts_with(b"{") {
         return Ok(String::new());
@@ -237,7 +237,7 @@ async fn target(request: &mut ApiRequest) -> Result<String, ApiResponse> {
 
 /// Takes a node out of the cluster.
 async fn remove(request: &mut ApiRequest) -> ApiResponse {
-    let body = match request.read_body().await {
+    let body = match request.read_short_body().await {
         Ok(body) => body,
         Err(response) => return response,
     };
@@ -572,7 +572,7 @@ async fn settings(request: &mut ApiRequest) -> ApiResponse {
 }
 
 async fn change(request: &mut ApiRequest) -> ApiResponse {
-    let body = match request.read_body().await {
+    let body = match request.read_short_body().await {
         Ok(body) => body,
         Err(response) => return response,
     };

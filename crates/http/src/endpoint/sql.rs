@@ -5,12 +5,13 @@ use std::time::{Duration, Instant};
 
 use bytes::Bytes;
 use command::request::{Kind, Statement, WriteReply};
-use command::rows::{End, RowSink};
+use command::rows::{CellRef, End, RowSink};
 use command::sql;
 use hyper::{Method, StatusCode};
 use service::counters::{add, count};
 use service::queue::{BODY_BYTES_MAX, QueueResult, Queued};
-use service::{Answer, Error, FailureKind, OUTCOME_UNKNOWN, Permission, Read, ReadLevel, Sql, Syntax};
+use service::read::run_long;
+use service::{Answer, Error, FailureKind, HeldMemory, OUTCOME_UNKNOWN, Permission, Read, ReadLevel, Sql, Syntax};
 use xxhash_rust::xxh3::xxh3_64;
 
 use crate::endpoint::{GET_POST, POST, transaction};
@@ -206,7 +207,10 @@ pub fn results(style: Style, reply: &WriteReply, began: Instant, warnings: Vec<O
         return response::reply_failed(style, failure);
     }
     let mut results = Results::new(style, Form::Mixed).with_warnings(warnings);
-    results.reply(reply);
+    run_long(service::reply_bytes(reply) as u64, || results.reply(reply));
+    if results.lacks_memory {
+        return self::results(style, &service::sql::without_results(reply.index), began, Vec::new());
+    }
     let tail = Tail {
         elapsed: began.elapsed(),
         index: reply.index,
@@ -305,8 +309,7 @@ fn write(request: &ApiRequest, source: &Source) -> Result<Sql, Box<ApiResponse>>
 /// The answer, also when there is nothing to do.
 fn statements(request: &ApiRequest, source: &Source) -> Result<Sql, Box<ApiResponse>> {
     let statements = match source {
-        Source::Json(bytes) => reader::statements(bytes)
-            .map_err(|malformed| Box::new(ApiResponse::failure(StatusCode::BAD_REQUEST, malformed.explained())))?,
+        Source::Json(bytes) => reader::statements(bytes).map_err(|malformed| refused(&malformed))?,
         Source::Text(bytes) if bytes.is_empty() => Vec::new(),
         // No statement begins with a bracket.
         Source::Text(bytes) if bytes.trim_ascii_start().starts_with(b"[") => {
@@ -407,16 +410,24 @@ async fn execute_queued(request: &mut ApiRequest) -> ApiResponse {
         Ok(body) => body,
         Err(response) => return response,
     };
-    if body.len() > BODY_BYTES_MAX {
+    let too_long = || {
         let text = format!("a queued write is longer than {BODY_BYTES_MAX} bytes: split it into several");
-        return ApiResponse::failure(StatusCode::PAYLOAD_TOO_LARGE, text);
-    }
-    let Some(room) = request.service().queue().room(body.len()) else {
-        return response::retry_later(FULL);
+        ApiResponse::failure(StatusCode::PAYLOAD_TOO_LARGE, text)
     };
+    if body.len() > BODY_BYTES_MAX {
+        return too_long();
+    }
     let statements = match queued_statements(request, &body) {
         Ok(statements) => statements,
         Err(response) => return *response,
+    };
+    // Counted as the log will count it, which must not refuse a write that was answered.
+    let bytes = body.len() + statements.iter().map(Statement::overhead_bytes).sum::<usize>();
+    if bytes > BODY_BYTES_MAX {
+        return too_long();
+    }
+    let Some(room) = request.service().queue().room(bytes) else {
+        return response::retry_later(FULL);
     };
     drop(body);
     let deadline = tokio::time::Instant::now() + request.params.timeout();
@@ -440,12 +451,7 @@ fn queued_statements(request: &ApiRequest, body: &Bytes) -> Result<Vec<Statement
         Ok(statements) => statements,
         Err(Malformed::Empty) if request.params.flag("wait") => Vec::new(),
         Err(Malformed::Shape) if request.params.flag("wait") && body.trim_ascii() == b"null" => Vec::new(),
-        Err(malformed) => {
-            return Err(Box::new(ApiResponse::failure(
-                StatusCode::BAD_REQUEST,
-                malformed.explained(),
-            )));
-        }
+        Err(malformed) => return Err(refused(&malformed)),
     };
     service::sql::check(&statements)
         .and_then(|()| service::sql::check_unconditional(&statements, "queued writes share a transaction"))
@@ -512,11 +518,25 @@ async fn analyzed_statements(request: &mut ApiRequest) -> Result<Vec<Statement>,
         };
     }
     let body = request.read_body().await.map_err(Box::new)?;
-    reader::statements(&body)
-        .map_err(|malformed| Box::new(ApiResponse::failure(StatusCode::BAD_REQUEST, malformed.explained())))
+    reader::statements(&body).map_err(|malformed| refused(&malformed))
+}
+
+/// Answers a request whose body is no list of statements.
+fn refused(malformed: &Malformed) -> Box<ApiResponse> {
+    let status = match malformed {
+        Malformed::TooMany => StatusCode::PAYLOAD_TOO_LARGE,
+        _ => StatusCode::BAD_REQUEST,
+    };
+    Box::new(ApiResponse::failure(status, malformed.explained()))
 }
 
 fn tell(request: &ApiRequest, statements: &[Statement], syntaxes: &[Syntax]) -> ApiResponse {
+    let mut memory = HeldMemory::default();
+    // Each text stands in the answer twice, or with an error that may quote it.
+    let bytes = |statement: &Statement| 2 * writer::value_bytes_max(CellRef::Text(statement.sql.as_bytes()));
+    if let Err(refusal) = memory.try_set(statements.iter().map(bytes).sum()) {
+        return response::retry_later(refusal);
+    }
     let style = request.params.style();
     let mut json = Writer::new(Pretty::from(style.pretty));
     json.begin_object();

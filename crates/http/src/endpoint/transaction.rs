@@ -50,7 +50,7 @@ struct Begin {
 }
 
 async fn begin(request: &mut ApiRequest) -> ApiResponse {
-    let body = match request.read_body().await {
+    let body = match request.read_short_body().await {
         Ok(body) => body,
         Err(response) => return response,
     };

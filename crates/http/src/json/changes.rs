@@ -7,7 +7,6 @@
 //! | `{"reset":814}` | the whole database was replaced; in the change feed alone |
 //! | `{"gap":{"from":815,"to":820}}` | changes are no longer kept |
 
-use base64::Engine;
 use base64::engine::general_purpose::STANDARD;
 use command::changes::{Change, ChangeGroup, ChangeKind};
 use command::request::Cell;
@@ -229,7 +228,7 @@ pub fn write_cell(json: &mut Writer, cell: CellRef<'_>) {
         CellRef::Real(value) if !value.is_finite() => json.null(),
         CellRef::Real(value) => json.value(|out| writer::push(out, value)),
         CellRef::Text(text) => json.string(text),
-        CellRef::Blob(bytes) => json.string(STANDARD.encode(bytes)),
+        CellRef::Blob(bytes) => json.value(|out| writer::push_base64(out, &STANDARD, bytes)),
     }
 }
 

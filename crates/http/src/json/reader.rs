@@ -30,6 +30,9 @@ const PARAMETERS: &str = "parameters stand beside the text of their statement, n
 const MEMBERS: &str = "a statement as an object has \"sql\", \"params\" if there are any, and \"rows\" or \"min_rows\", the number of \
                        rows that it must change: {\"sql\": \"DELETE FROM t WHERE id=?\", \"params\": [7], \"rows\": 1}";
 
+/// The most [`Statement::overhead_bytes`] of a request: half a million statements, or two million parameters.
+pub const OVERHEAD_BYTES_MAX: usize = 64 << 20;
+
 /// A body that is no list of statements.
 #[derive(Clone, Debug, PartialEq, Eq, thiserror::Error)]
 pub enum Malformed {
@@ -46,11 +49,14 @@ pub enum Malformed {
     #[error("no statements")]
     Empty,
     /// A parameter of a kind that SQLite has no place for.
-    #[error("unsupported type {0}")]
+    #[error("unsupported type {0:.1000}")]
     Unsupported(String),
     /// A number that no double can hold.
-    #[error("invalid number {0}")]
+    #[error("invalid number {0:.1000}")]
     Number(String),
+    /// More statements and parameters than [`OVERHEAD_BYTES_MAX`] allows.
+    #[error("too many statements or parameters in one request: split it into several")]
+    TooMany,
 }
 
 impl Malformed {
@@ -60,7 +66,7 @@ impl Malformed {
             Self::Json | Self::Shape | Self::Empty => format!("{self}: {EXPECTED}"),
             Self::Object => format!("{self}: {MEMBERS}"),
             Self::Unsupported(_) => format!("{self}: {PARAMETERS}"),
-            Self::Number(_) => self.to_string(),
+            Self::Number(_) | Self::TooMany => self.to_string(),
         }
     }
 }
@@ -81,6 +87,7 @@ pub fn statements(body: &[u8]) -> Result<Vec<Statement>, Malformed> {
     scanner.open();
     let mut statements = Vec::new();
     while scanner.next_item(b']', statements.is_empty())? {
+        scanner.count(Statement::OVERHEAD_BYTES)?;
         statements.push(statement(&mut scanner)?);
     }
     if statements.is_empty() {
@@ -88,6 +95,20 @@ pub fn statements(body: &[u8]) -> Result<Vec<Statement>, Malformed> {
     } else {
         Ok(statements)
     }
+}
+
+/// Counts the items of arrays and objects in a JSON text, by the commas and opening brackets outside of strings.
+pub fn count_items(json: &[u8]) -> usize {
+    let (mut count, mut is_in_string, mut bytes) = (0, false, json.iter());
+    while let Some(byte) = bytes.next() {
+        match byte {
+            b'\\' => drop(bytes.next()),
+            b'"' => is_in_string = !is_in_string,
+            b',' | b'{' | b'[' if !is_in_string => count += 1,
+            _ => {}
+        }
+    }
+    count
 }
 
 fn statement(scanner: &mut Scanner<'_>) -> Result<Statement, Malformed> {
@@ -119,6 +140,7 @@ fn parameter(scanner: &mut Scanner<'_>, parameters: &mut Vec<Parameter>) -> Resu
     if scanner.peek()? == Kind::Object {
         return named(scanner, parameters);
     }
+    scanner.count(Statement::PARAMETER_OVERHEAD_BYTES)?;
     parameters.push(Parameter::positional(value(scanner)?));
     Ok(())
 }
@@ -166,6 +188,7 @@ fn named(scanner: &mut Scanner<'_>, parameters: &mut Vec<Parameter>) -> Result<(
     scanner.open();
     while scanner.next_item(b'}', parameters.len() == begin)? {
         let name = scanner.member_name()?;
+        scanner.count(Statement::PARAMETER_OVERHEAD_BYTES)?;
         parameters.push(Parameter::named(name, value(scanner)?));
     }
     drop_overridden(parameters, begin);
@@ -313,12 +336,27 @@ impl Kind {
 struct Scanner<'a> {
     text: &'a str,
     at: usize,
+    /// The overhead of the statements and parameters so far.
+    overhead_bytes: usize,
 }
 
 impl<'a> Scanner<'a> {
     /// Begins at the start of `text`.
     fn new(text: &'a str) -> Self {
-        Self { text, at: 0 }
+        Self {
+            text,
+            at: 0,
+            overhead_bytes: 0,
+        }
+    }
+
+    /// Counts the overhead of a statement or parameter that is about to be read.
+    fn count(&mut self, overhead_bytes: usize) -> Result<(), Malformed> {
+        self.overhead_bytes += overhead_bytes;
+        match self.overhead_bytes <= OVERHEAD_BYTES_MAX {
+            true => Ok(()),
+            false => Err(Malformed::TooMany),
+        }
     }
 
     /// Skips white space, and returns the kind of the value that begins there.

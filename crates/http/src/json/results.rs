@@ -19,11 +19,11 @@ use std::borrow::Cow;
 use std::ops::ControlFlow;
 use std::time::{Duration, Instant};
 
-use base64::Engine;
 use base64::engine::general_purpose::STANDARD;
 use command::request::{Changes, OutcomeKind, Rows, StatementResult, WriteReply};
 use command::rows::{CellRef, Columns, End, ReadEnd, RowSink};
-use service::{Encoder, Unencodable};
+use service::read::{CHUNK_BYTES, COLUMNS_FACTOR};
+use service::{Encoder, HeldMemory, Unencodable};
 
 use crate::json::writer::{self, Mark, OutOfRange, Pretty, Writer, push_string};
 
@@ -89,6 +89,10 @@ pub struct Results {
     unencodable: Option<Unencodable>,
     /// Warnings of the next elements without rows; see [`Self::with_warnings`].
     warnings: std::vec::IntoIter<Option<String>>,
+    /// The text of a reply, which is in memory as a whole.
+    reply_memory: HeldMemory,
+    /// Whether [`Self::reply`] has stopped because the memory for reads is used up. The answer must not be finished then.
+    pub lacks_memory: bool,
 }
 
 /// Writes the answer to a read whose request came at `began`.
@@ -126,6 +130,8 @@ impl Results {
             has_left: false,
             unencodable: None,
             warnings: Vec::new().into_iter(),
+            reply_memory: HeldMemory::default(),
+            lacks_memory: false,
         }
     }
 
@@ -197,7 +203,10 @@ impl Results {
         match &outcome.kind {
             Some(OutcomeKind::Changes(changes)) => self.changes(*changes, elapsed),
             Some(OutcomeKind::Rows(rows)) => self.rows(rows, elapsed),
-            Some(OutcomeKind::Error(text)) => self.end(End::Failed(text.clone()), Duration::ZERO),
+            Some(OutcomeKind::Error(text)) => {
+                self.count_reply(writer::string_bytes_max(text.as_bytes()))?;
+                self.end(End::Failed(text.clone()), Duration::ZERO)
+            }
             // This kind of result comes from a newer release.
             None => self.changes(Changes::default(), elapsed),
         }
@@ -232,18 +241,49 @@ impl Results {
     }
 
     fn rows(&mut self, rows: &Rows, elapsed: Duration) -> ControlFlow<()> {
-        self.columns(&Columns {
+        let columns = Columns {
             names: rows.names.clone(),
             types: rows.types.clone(),
             tables: Vec::new(),
-        })?;
+        };
+        self.count_reply(columns.bytes() * COLUMNS_FACTOR)?;
+        self.columns(&columns)?;
         let mut cells = Vec::new();
         for row in &rows.rows {
             cells.clear();
             cells.extend(row.cells.iter().map(CellRef::from));
+            self.count_reply(self.row_bytes_max(&cells))?;
             self.row(&cells)?;
         }
         self.end(rows.error.clone().map_or(End::Complete, End::Failed), elapsed)
+    }
+
+    /// Counts the text of a reply so far, and `more` bytes, among the memory for reads. Stops if there is too little.
+    fn count_reply(&mut self, more: usize) -> ControlFlow<()> {
+        self.lacks_memory = self.reply_memory.try_set(self.json.out.len() + more).is_err();
+        match self.lacks_memory {
+            true => ControlFlow::Break(()),
+            false => ControlFlow::Continue(()),
+        }
+    }
+
+    /// Returns the bytes that [`Self::write_row`] writes at most for `cells`.
+    fn row_bytes_max(&self, cells: &[CellRef<'_>]) -> usize {
+        // Three digits and a comma; with `pretty` on a line of its own, at a depth of six.
+        let array_item_bytes = if self.style.pretty { 29 } else { 4 };
+        let columns = self.element.iter().flat_map(|element| &element.columns);
+        let cell_bytes = |(column, cell): (&Column, &CellRef<'_>)| {
+            let key_bytes = if self.style.associative { column.key.len() } else { 0 };
+            key_bytes
+                + match *cell {
+                    CellRef::Blob(bytes) if column.is_text => writer::value_bytes_max(CellRef::Text(bytes)),
+                    CellRef::Blob(bytes) if self.style.blob_array => {
+                        writer::value_bytes_max(CellRef::Null) + bytes.len() * array_item_bytes
+                    }
+                    cell => writer::value_bytes_max(cell),
+                }
+        };
+        columns.zip(cells).map(cell_bytes).sum()
     }
 
     /// Writes columns and types, which are known once the first row is there or the result has ended without one.
@@ -345,7 +385,8 @@ impl Results {
         }
         self.has_left = true;
         // The next chunk will be as long, and should not grow there step by step.
-        let next = Vec::with_capacity(self.json.out.len() + self.json.out.len() / 8);
+        let length = self.json.out.len().min(2 * CHUNK_BYTES);
+        let next = Vec::with_capacity(length + length / 8);
         std::mem::replace(&mut self.json.out, next)
     }
 
@@ -480,6 +521,14 @@ impl Encoder for JsonRows {
         self.results.json.out.len()
     }
 
+    fn row_bytes_max(&self, cells: &[CellRef<'_>]) -> usize {
+        self.results.row_bytes_max(cells)
+    }
+
+    fn reserve(&mut self, bytes: usize) {
+        self.results.json.out.reserve(bytes);
+    }
+
     fn take(&mut self) -> Vec<u8> {
         self.results.take()
     }
@@ -523,7 +572,7 @@ fn write_cell(json: &mut Writer, column: &Column, cell: CellRef<'_>, blob_array:
             bytes.iter().for_each(|byte| json.integer(*byte));
             json.end_array();
         }
-        CellRef::Blob(bytes) => json.value(|out| push_base64(out, bytes)),
+        CellRef::Blob(bytes) => json.value(|out| writer::push_base64(out, &STANDARD, bytes)),
     }
     Ok(())
 }
@@ -536,16 +585,6 @@ fn infinity(value: f64) -> &'static str {
     } else {
         "NaN"
     }
-}
-
-fn push_base64(out: &mut Vec<u8>, bytes: &[u8]) {
-    out.push(b'"');
-    let begin = out.len();
-    out.resize(begin + bytes.len().div_ceil(3) * 4, 0);
-    // The room is exactly what padded base64 takes, so this cannot fail.
-    let written = STANDARD.encode_slice(bytes, &mut out[begin..]).unwrap_or(0);
-    out.truncate(begin + written);
-    out.push(b'"');
 }
 
 /// A column of a result.

@@ -2,6 +2,8 @@
 
 use std::time::{Duration, SystemTime};
 
+use base64::Engine;
+use command::rows::CellRef;
 use serde_json::Value;
 
 #[cfg(test)]
@@ -43,6 +45,15 @@ impl Writer {
         Self {
             out: Vec::with_capacity(CAPACITY),
             pretty: style == Pretty::Yes,
+            is_first: true,
+            ..Self::default()
+        }
+    }
+
+    /// Creates a writer that appends a compact document to `out`.
+    pub fn appending_to(out: Vec<u8>) -> Self {
+        Self {
+            out,
             is_first: true,
             ..Self::default()
         }
@@ -238,13 +249,37 @@ static ESCAPES: [u8; 256] = {
     table
 };
 
-/// Returns the bytes that [`push_string`] appends at most for `text`, which must be UTF-8.
+/// Returns the bytes that [`push_string`] appends at most for `text`.
 pub fn string_bytes_max(text: &[u8]) -> usize {
-    // The longest escapes are `\u0000` for one byte, and `\u2028` for three.
+    // The longest escapes are `\u0000` for one byte, `\u2028` for three, and `\ufffd` for one that is no UTF-8.
+    let wide = if str::from_utf8(text).is_ok() { 2 } else { 6 };
     let bytes = text
         .iter()
-        .map(|byte| [1, 6, 2][usize::from(ESCAPES[usize::from(*byte)])]);
+        .map(|byte| [1, 6, wide][usize::from(ESCAPES[usize::from(*byte)])]);
     bytes.sum::<usize>() + 2
+}
+
+/// Returns the bytes that a value takes at most in JSON: a text as a string, a BLOB in base64. Includes room for the signs,
+/// indentation and tags around it.
+pub fn value_bytes_max(cell: CellRef<'_>) -> usize {
+    const AROUND_BYTES: usize = 64;
+    AROUND_BYTES
+        + match cell {
+            CellRef::Null | CellRef::Integer(_) | CellRef::Real(_) => 0,
+            CellRef::Text(text) => string_bytes_max(text),
+            CellRef::Blob(bytes) => bytes.len().div_ceil(3) * 4,
+        }
+}
+
+/// Appends `bytes` as a JSON string in base64.
+pub fn push_base64(out: &mut Vec<u8>, engine: &impl Engine, bytes: &[u8]) {
+    out.push(b'"');
+    let begin = out.len();
+    out.resize(begin + bytes.len().div_ceil(3) * 4, 0);
+    // The room is what padded base64 takes, so this cannot fail.
+    let written = engine.encode_slice(bytes, &mut out[begin..]).unwrap_or(0);
+    out.truncate(begin + written);
+    out.push(b'"');
 }
 
 /// Appends `text` as a JSON string, quotes included.

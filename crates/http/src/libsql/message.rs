@@ -16,6 +16,8 @@ use command::request::{Parameter, Value};
 use serde::Deserialize;
 use serde_json::value::RawValue;
 
+use crate::json::reader::count_items;
+
 /// Base64 as clients expect it: read with and without padding, written without. `libsql-client-go` reads padded text as
 /// nothing.
 pub const BASE64: GeneralPurpose = GeneralPurpose::new(
@@ -28,9 +30,15 @@ pub const BASE64: GeneralPurpose = GeneralPurpose::new(
 /// The levels of conditions inside one another.
 const CONDITION_DEPTH_MAX: usize = 32;
 
+/// Bytes of one message. An error of `serde` quotes a string in full, with up to six bytes for each.
+const BYTES_MAX: usize = 32 << 20;
+
+/// Items of arrays and objects in one message. Each takes up to some hundred bytes once it is parsed.
+const ITEMS_MAX: usize = 1_000_000;
+
 /// A request that breaks the protocol, and is answered with status 400 as a whole.
 #[derive(Clone, Debug, PartialEq, Eq, thiserror::Error)]
-#[error("{0}")]
+#[error("{0:.1000}")]
 pub struct Invalid(pub String);
 
 /// The body of a pipeline.
@@ -283,7 +291,22 @@ struct ConditionJson {
 /// [`Invalid`], with the place in the text.
 pub fn parse<'j, T: Deserialize<'j>>(body: &'j [u8]) -> Result<T, Invalid> {
     let text = str::from_utf8(body).map_err(|_| Invalid("the body is not valid UTF-8".to_owned()))?;
-    serde_json::from_str(text).map_err(|error| Invalid(format!("the body is no request of this protocol: {error}")))
+    if body.len() > BYTES_MAX {
+        return Err(Invalid(format!(
+            "the body is longer than {BYTES_MAX} bytes: split it into several requests"
+        )));
+    }
+    if body.len() > ITEMS_MAX && count_items(body) > ITEMS_MAX {
+        let text =
+            format!("the body has more than {ITEMS_MAX} items in arrays and objects: split it into several requests");
+        return Err(Invalid(text));
+    }
+    serde_json::from_str(text).map_err(|error| {
+        Invalid(format!(
+            "the body is no request of this protocol: {:.900}",
+            error.to_string()
+        ))
+    })
 }
 
 impl Pipeline<'_> {

@@ -11,10 +11,13 @@ use base64::Engine;
 use command::request::{Parameter, Value};
 use hyper::StatusCode;
 use serde::Deserialize;
+use serde_json::value::RawValue;
 use serde_json::{Value as Json, json};
 use service::VERSION;
+use service::read::run_long;
 
 use crate::endpoint::console::HOME;
+use crate::json::writer::{Pretty, Writer};
 use crate::libsql::message::{self, BASE64, Cursor, Execute, Invalid, Statement, Text};
 use crate::libsql::results::{Form, Results, StatementError, write_batch};
 use crate::libsql::stream::Stream;
@@ -65,10 +68,10 @@ pub async fn statements(request: &mut ApiRequest) -> ApiResponse {
         Ok(results) => results,
         Err(error) => return failed(&error),
     };
-    // It was written by this process.
-    let results: Vec<Json> = serde_json::from_slice(&[b"[", results.as_slice(), b"]"].concat()).unwrap_or_default();
-    let results: Vec<Json> = results.iter().map(plain_result).collect();
-    answered(JSON, Json::from(results).to_string().into_bytes())
+    match run_long(results.len() as u64, || plain_results(&results)) {
+        Ok(plain) => answered(JSON, plain),
+        Err(error) => ApiResponse::failure(StatusCode::INTERNAL_SERVER_ERROR, error),
+    }
 }
 
 /// Runs one statement.
@@ -170,29 +173,78 @@ fn plain_value(value: &Json) -> Result<Option<Value>, Invalid> {
     }))
 }
 
-/// Converts a result of a later version.
-fn plain_result(result: &Json) -> Json {
-    let all = |value: &Json, plain: fn(&Json) -> Json| -> Json {
-        value.as_array().into_iter().flatten().map(plain).collect()
-    };
-    json!({
-        "results": {
-            "columns": all(&result["cols"], |column| column["name"].clone()),
-            "rows": all(&result["rows"], |row| row.as_array().into_iter().flatten().map(plain_cell).collect()),
-            "rows_read": 0,
-            "rows_written": result["affected_row_count"],
-            "query_duration_ms": 0.0,
-        }
-    })
+/// A result of a later version, as [`Results`] writes it. Texts are borrowed: a tree of all values would take forty times their length.
+#[derive(Deserialize)]
+struct TaggedResult<'j> {
+    #[serde(borrow)]
+    cols: Vec<TaggedColumn<'j>>,
+    rows: Vec<&'j RawValue>,
+    affected_row_count: i64,
 }
 
-fn plain_cell(cell: &Json) -> Json {
-    match cell["type"].as_str() {
-        Some("integer") => {
-            let digits = cell["value"].as_str().unwrap_or_default();
-            digits.parse::<i64>().map_or(Json::Null, Json::from)
+#[derive(Deserialize)]
+struct TaggedColumn<'j> {
+    #[serde(borrow)]
+    name: &'j RawValue,
+}
+
+#[derive(Deserialize)]
+struct TaggedValue<'j> {
+    #[serde(rename = "type")]
+    kind: &'j str,
+    #[serde(alias = "base64")]
+    value: Option<&'j RawValue>,
+}
+
+/// Converts results of a later version, which are separated by commas, into an array of plain ones.
+fn plain_results(results: &[u8]) -> serde_json::Result<Vec<u8>> {
+    let results = [b"[", results, b"]"].concat();
+    let mut json = Writer::new(Pretty::No);
+    json.begin_array();
+    for result in serde_json::from_slice::<Vec<&RawValue>>(&results)? {
+        let result: TaggedResult<'_> = serde_json::from_str(result.get())?;
+        json.begin_object();
+        json.key("results");
+        json.begin_object();
+        json.key("columns");
+        json.begin_array();
+        result
+            .cols
+            .iter()
+            .for_each(|column| json.raw(column.name.get().as_bytes()));
+        json.end_array();
+        json.key("rows");
+        json.begin_array();
+        for row in result.rows {
+            let values: Vec<TaggedValue<'_>> = serde_json::from_str(row.get())?;
+            json.begin_array();
+            values.iter().for_each(|value| write_plain(&mut json, value));
+            json.end_array();
         }
-        Some("blob") => json!({ "base64": cell["base64"] }),
-        _ => cell["value"].clone(),
+        json.end_array();
+        json.key("rows_read");
+        json.integer(0);
+        json.key("rows_written");
+        json.integer(result.affected_row_count);
+        json.key("query_duration_ms");
+        json.raw(b"0.0");
+        json.end_object();
+        json.end_object();
+    }
+    json.end_array();
+    Ok(json.out)
+}
+
+fn write_plain(json: &mut Writer, tagged: &TaggedValue<'_>) {
+    let value = tagged.value.map_or("null", RawValue::get);
+    match tagged.kind {
+        "integer" => json.raw(value.trim_matches('"').as_bytes()),
+        "blob" => {
+            json.begin_object();
+            json.key("base64");
+            json.raw(value.as_bytes());
+            json.end_object();
+        }
+        _ => json.raw(value.as_bytes()),
     }
 }

@@ -9,18 +9,17 @@ use std::borrow::Cow;
 use std::ops::ControlFlow;
 use std::time::Duration;
 
-use base64::Engine;
 use bytes::Bytes;
 use command::request::{Changes, OutcomeKind, Rows, StatementResult, Value};
 use command::rows::{CellRef, Columns, End, Replayed, RowSink, replay};
 use futures_util::StreamExt;
-use service::{Body, Broken, Error, FailureKind, HeldMemory};
+use service::read::{COLUMNS_FACTOR, run_long};
+use service::{Body, Broken, Error, FailureKind, HeldMemory, held};
 use tokio::sync::mpsc;
 
-use crate::json::writer::push_string;
+use crate::json::writer::{push_base64, push_string, string_bytes_max, value_bytes_max};
 use crate::libsql::message::{BASE64, Condition};
 use crate::libsql::statement::{Counts, StatementClass};
-use crate::response::held;
 
 /// Bytes of the results in one answer, as far as they are in memory until the last statement has run.
 const RESULTS_BYTES_MAX: usize = 64 * 1024 * 1024;
@@ -30,6 +29,9 @@ const CHUNK_BYTES: usize = 64 * 1024;
 
 /// The text for results that are too long.
 const TOO_LONG: &str = "the results are longer than 64 MiB: read them in parts, with LIMIT";
+
+/// Characters of an error that are kept when memory is short.
+const SHORT_ERROR_CHARS: usize = 100;
 
 /// A part of an answer.
 pub type Chunk = Result<Bytes, Broken>;
@@ -79,6 +81,8 @@ pub struct Results {
     ignored: usize,
     /// Takes the results as they grow long; `None` if they are sent as a whole.
     chunks: Option<mpsc::Sender<Chunk>>,
+    /// Bytes of the messages in `ends`, as JSON.
+    errors_bytes: usize,
     memory: HeldMemory,
 }
 
@@ -183,6 +187,7 @@ impl Results {
             rows: 0,
             ignored: 0,
             chunks: None,
+            errors_bytes: 0,
             memory: HeldMemory::default(),
         }
     }
@@ -239,7 +244,7 @@ impl Results {
 
     /// Adds a result without columns.
     pub fn done(&mut self, counters: Counters) {
-        let _ = self.columns(&Columns::default());
+        self.begin(&Columns::default());
         self.complete(counters);
     }
 
@@ -250,8 +255,8 @@ impl Results {
             types: vec![String::new()],
             tables: Vec::new(),
         };
-        let _ = self.columns(&columns);
-        let _ = self.row(&[value]);
+        self.begin(&columns);
+        self.push_row(&[value]);
         self.complete(Counters::default());
     }
 
@@ -283,10 +288,14 @@ impl Results {
     }
 
     /// Ends the present result, or the one that would come next, with an error.
-    pub fn fail(&mut self, error: StatementError) {
+    pub fn fail(&mut self, mut error: StatementError) {
         if self.ignored > 0 {
             self.ignored -= 1;
             return;
+        }
+        self.errors_bytes += string_bytes_max(error.message.as_bytes());
+        if self.errors_bytes > HeldMemory::STEP_BYTES && self.count(0).is_err() {
+            error.message = error.message.chars().take(SHORT_ERROR_CHARS).collect();
         }
         match (self.form, self.open_at.take()) {
             (Form::Pipeline, Some(start)) => {
@@ -316,13 +325,52 @@ impl Results {
             self.json.push(b',');
         }
     }
-}
 
-impl RowSink for Results {
-    fn columns(&mut self, columns: &Columns) -> ControlFlow<()> {
+    /// Counts the results so far, and `more` bytes, among the memory for reads.
+    ///
+    /// # Errors
+    ///
+    /// The message for the client.
+    fn count(&mut self, more: usize) -> Result<(), String> {
+        match self.json.len() + self.errors_bytes {
+            bytes if bytes > RESULTS_BYTES_MAX => Err(TOO_LONG.to_owned()),
+            bytes => self.memory.try_set(bytes + more),
+        }
+    }
+
+    /// Begins a result, if there is memory for its columns. Fails like [`Self::count`].
+    fn try_begin(&mut self, columns: &Columns) -> Result<(), String> {
+        if self.ignored == 0 && !columns.names.is_empty() {
+            self.count(columns.bytes() * COLUMNS_FACTOR)?;
+        }
+        self.begin(columns);
+        Ok(())
+    }
+
+    /// Appends a row, if there is memory for it. Fails like [`Self::count`].
+    fn try_push_row(&mut self, cells: &[CellRef<'_>]) -> Result<(), String> {
+        if self.ignored == 0 {
+            let bytes = cells.iter().copied().map(value_bytes_max).sum();
+            self.count(bytes)?;
+            self.json.reserve(bytes);
+        }
+        self.push_row(cells);
+        Ok(())
+    }
+
+    /// Ends the present result with an error if it was refused memory.
+    fn stop_if_refused(&mut self, counted: Result<(), String>) -> ControlFlow<()> {
+        let Err(message) = counted else {
+            return ControlFlow::Continue(());
+        };
+        self.fail(StatementError::new("RESPONSE_TOO_LARGE", message));
+        ControlFlow::Break(())
+    }
+
+    fn begin(&mut self, columns: &Columns) {
         self.rows = 0;
         if self.ignored > 0 {
-            return ControlFlow::Continue(());
+            return;
         }
         self.separate();
         self.open_at = Some(self.json.len());
@@ -338,24 +386,11 @@ impl RowSink for Results {
             Form::Pipeline => "],\"rows\":[",
             Form::Cursor => "]}\n",
         });
-        ControlFlow::Continue(())
     }
 
-    fn row(&mut self, cells: &[CellRef<'_>]) -> ControlFlow<()> {
+    fn push_row(&mut self, cells: &[CellRef<'_>]) {
         if self.ignored > 0 {
-            return ControlFlow::Continue(());
-        }
-        let row_bytes = cells.iter().map(|cell| match cell {
-            CellRef::Text(bytes) | CellRef::Blob(bytes) => bytes.len(),
-            CellRef::Null | CellRef::Integer(_) | CellRef::Real(_) => 0,
-        });
-        let room = match self.json.len() {
-            bytes if bytes > RESULTS_BYTES_MAX => Err(TOO_LONG.to_owned()),
-            bytes => self.memory.try_set(bytes + row_bytes.sum::<usize>()),
-        };
-        if let Err(message) = room {
-            self.fail(StatementError::new("RESPONSE_TOO_LARGE", message));
-            return ControlFlow::Break(());
+            return;
         }
         if self.form == Form::Cursor {
             self.push("{\"type\":\"row\",\"row\":");
@@ -371,7 +406,18 @@ impl RowSink for Results {
         }
         self.push(if self.form == Form::Cursor { "]}\n" } else { "]" });
         self.rows += 1;
-        ControlFlow::Continue(())
+    }
+}
+
+impl RowSink for Results {
+    fn columns(&mut self, columns: &Columns) -> ControlFlow<()> {
+        let counted = self.try_begin(columns);
+        self.stop_if_refused(counted)
+    }
+
+    fn row(&mut self, cells: &[CellRef<'_>]) -> ControlFlow<()> {
+        let counted = self.try_push_row(cells);
+        self.stop_if_refused(counted)
     }
 
     fn end(&mut self, end: End, _: Duration) -> ControlFlow<()> {
@@ -439,9 +485,9 @@ fn write_value(out: &mut Vec<u8>, cell: CellRef<'_>) {
             out.push(b'}');
         }
         CellRef::Blob(bytes) => {
-            out.extend_from_slice(b"{\"type\":\"blob\",\"base64\":\"");
-            out.extend_from_slice(BASE64.encode(bytes).as_bytes());
-            out.extend_from_slice(b"\"}");
+            out.extend_from_slice(b"{\"type\":\"blob\",\"base64\":");
+            push_base64(out, &BASE64, bytes);
+            out.push(b'}');
         }
     }
 }
@@ -467,7 +513,9 @@ pub async fn show(body: Body, results: &mut Results) -> Result<(), Error> {
 
 /// Shows a piece of the results of reads. Returns whether it was the last.
 fn show_chunk(chunk: &[u8], results: &mut Results) -> Result<bool, Error> {
-    match replay(chunk, results).map_err(|malformed| Error::new(FailureKind::Failed, malformed.to_string()))? {
+    // Only a long row makes a chunk much longer than usual.
+    let replayed = run_long(chunk.len() as u64 / 8, || replay(chunk, results));
+    match replayed.map_err(|malformed| Error::new(FailureKind::Failed, malformed.to_string()))? {
         Replayed::More => Ok(false),
         Replayed::Stopped => Ok(true),
         Replayed::Ended(end) => end
@@ -506,14 +554,18 @@ fn add_rows(rows: &Rows, class: &StatementClass, rowid: Option<i64>, results: &m
         tables: Vec::new(),
     };
     let mut cells = Vec::new();
-    let mut flow = results.columns(&columns);
-    for row in &rows.rows {
-        if flow.is_break() {
-            return;
-        }
-        cells.clear();
-        cells.extend(row.cells.iter().map(CellRef::from));
-        flow = results.row(&cells);
+    let mut counted = results.try_begin(&columns).and_then(|()| {
+        rows.rows.iter().try_for_each(|row| {
+            cells.clear();
+            cells.extend(row.cells.iter().map(CellRef::from));
+            results.try_push_row(&cells)
+        })
+    });
+    if matches!(class, StatementClass::Write(_)) {
+        counted = counted.map_err(|message| format!("the statement has run, but its rows are not returned: {message}"));
+    }
+    if results.stop_if_refused(counted).is_break() {
+        return;
     }
     match (&rows.error, class) {
         (Some(error), _) => results.fail(StatementError::of_sqlite(error)),

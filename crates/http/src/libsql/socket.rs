@@ -45,7 +45,8 @@ use crate::libsql::message::{SocketMessage, SocketRequest, StreamRequest};
 use crate::libsql::results::StatementError;
 use crate::libsql::stream::{self, Stream as Connected, TEXTS_BYTES_MAX};
 use crate::request::TIMEOUT;
-use crate::response::{self, ApiResponse};
+use crate::request::parsing_overhead;
+use crate::response::ApiResponse;
 
 /// The versions that are spoken, as subprotocols, the best first.
 const VERSIONS: [&str; 2] = ["hrana2", "hrana1"];
@@ -305,7 +306,10 @@ impl Connection {
             };
             let answer = match SocketMessage::read(text) {
                 Ok(SocketMessage::Hello(token)) => Some(self.log_in(token).await),
-                Ok(SocketMessage::Request(id, request)) => self.request(id, request, text.len()).await,
+                Ok(SocketMessage::Request(id, request)) => {
+                    let bytes = text.len() + parsing_overhead(text.as_bytes());
+                    self.request(id, request, bytes).await
+                }
                 Err(invalid) => {
                     tracing::debug!(%invalid, "WebSocket closed");
                     return;
@@ -462,5 +466,5 @@ fn with_error(mut out: Vec<u8>, error: &StatementError) -> Message {
 
 fn text(json: Vec<u8>) -> Message {
     // What is written is UTF-8: other bytes of a database are replaced.
-    Message::Text(response::held(json).try_into().unwrap_or_default())
+    Message::Text(service::held(json).try_into().unwrap_or_default())
 }

@@ -3,6 +3,8 @@
 //! Looks at the words of a text only. A text that is misjudged runs through the log instead of on a reader, which is slower
 //! and not wrong: SQLite decides what it does.
 
+use std::collections::HashSet;
+
 use command::sql::{self, unquoted};
 
 #[cfg(test)]
@@ -202,12 +204,15 @@ fn is_on(value: &str) -> bool {
 }
 
 /// Returns the names of a statement's parameters, with their prefix characters; empty for a plain `?`.
-pub fn parameters(text: &str) -> Vec<String> {
-    let mut found: Vec<String> = Vec::new();
+///
+/// Returns `None` if there are more than SQLite allows.
+pub fn parameters(text: &str) -> Option<Vec<String>> {
+    const PARAMETERS_MAX: usize = 32_766;
+    let (mut found, mut names) = (Vec::new(), HashSet::new());
     let mut words = sql::words(text);
-    loop {
+    while found.len() <= PARAMETERS_MAX {
         let at = text.len() - words.rest().len();
-        let Some(word) = words.next() else { return found };
+        let Some(word) = words.next() else { return Some(found) };
         let name = match word {
             "?" | ":" | "@" => {
                 let follows = &text[at + word.len()..];
@@ -219,44 +224,42 @@ pub fn parameters(text: &str) -> Vec<String> {
         };
         if name == "?" {
             found.push(String::new());
-        } else if !found.contains(&name) {
+        } else if names.insert(name.clone()) {
             found.push(name);
         }
     }
+    None
 }
 
 /// Splits `text` into its statements, without their semicolons.
 ///
 /// Semicolons in the body of a trigger end nothing: a trigger ends with `;` `END` `;`.
-pub fn split(text: &str) -> Vec<&str> {
-    let mut statements = Vec::new();
+pub fn split(text: &str) -> impl Iterator<Item = &str> {
     let mut words = sql::words(text);
-    let mut start = text.len() - words.rest().len();
-    // The first three words of the statement, and the last two.
-    let mut first: Vec<&str> = Vec::with_capacity(3);
-    let mut last = ("", "");
-    loop {
-        let at = text.len() - words.rest().len();
-        let Some(word) = words.next() else { break };
-        let ends_trigger = last.0 == ";" && last.1.eq_ignore_ascii_case("END");
-        if word == ";" && (!is_trigger(&first) || ends_trigger) {
-            if !first.is_empty() {
-                statements.push(text[start..at].trim_end());
+    std::iter::from_fn(move || {
+        let mut start = text.len() - words.rest().len();
+        // The first three words of the statement, and the last two.
+        let mut first: Vec<&str> = Vec::new();
+        let mut last = ("", "");
+        loop {
+            let at = text.len() - words.rest().len();
+            let Some(word) = words.next() else {
+                return (!first.is_empty()).then(|| text[start..].trim_end());
+            };
+            let ends_trigger = last.0 == ";" && last.1.eq_ignore_ascii_case("END");
+            if word == ";" && (!is_trigger(&first) || ends_trigger) {
+                if !first.is_empty() {
+                    return Some(text[start..at].trim_end());
+                }
+                start = text.len() - words.rest().len();
+                continue;
             }
-            first.clear();
-            last = ("", "");
-            start = text.len() - words.rest().len();
-            continue;
+            if first.len() < 3 {
+                first.push(word);
+            }
+            last = (last.1, word);
         }
-        if first.len() < 3 {
-            first.push(word);
-        }
-        last = (last.1, word);
-    }
-    if !first.is_empty() {
-        statements.push(text[start..].trim_end());
-    }
-    statements
+    })
 }
 
 fn is_trigger(first: &[&str]) -> bool {

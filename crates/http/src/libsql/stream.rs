@@ -156,7 +156,7 @@ impl<'r> Stream<'r> {
         let mut stream = Self::new(service, caller);
         if let Some(baton) = baton {
             let state = URL_SAFE_NO_PAD.decode(baton).ok();
-            let state = state.and_then(|state| serde_json::from_slice(&state).ok());
+            let state = state.and_then(|state| message::parse(&state).ok());
             stream.state =
                 state.ok_or_else(|| Invalid("this baton is not from this server: begin without one".to_owned()))?;
         }
@@ -712,7 +712,7 @@ impl<'r> Stream<'r> {
             let text = "a user who may only query some tables cannot have statements described";
             return Err(Error::new(FailureKind::Unauthorized, text).into());
         }
-        let first = split(text).first().copied().unwrap_or_default();
+        let first = split(text).next().unwrap_or_default();
         let description = match classify(first) {
             class if class.is_for_database() => {
                 let described = self.service.describe_statement(self.caller, first).await;
@@ -755,7 +755,7 @@ impl<'r> Stream<'r> {
         class: &StatementClass,
     ) -> Result<StatementDescription, StatementError> {
         let mut description = StatementDescription {
-            parameters: parameters(text),
+            parameters: parameters(text).ok_or_else(|| StatementError::of_sqlite("too many SQL variables"))?,
             is_readonly: *class == StatementClass::Read,
             ..StatementDescription::default()
         };
@@ -802,7 +802,7 @@ impl<'r> Stream<'r> {
                 "a statement takes positional or named arguments, not both",
             ));
         }
-        match split(&text).as_slice() {
+        match split(&text).take(2).collect::<Vec<_>>().as_slice() {
             [] => Err(StatementError::new("SQL_NO_STATEMENT", "the SQL text has no statement")),
             [only] => Ok(ready(Statement {
                 parameters: statement.parameters,

@@ -1,7 +1,7 @@
 //! Hostile SQL and connections against nodes with 1 GiB of memory, one and three: they answer, go on, and start again after `kill -9`.
 
 use std::fs;
-use std::io::Write as _;
+use std::io::{Read as _, Write as _};
 use std::net::TcpStream;
 use std::path::{Path, PathBuf};
 
@@ -83,6 +83,14 @@ async fn attack_memory(node: &Server) {
         {"type": "batch", "batch": {"steps": steps}},
         {"type": "close"},
     ]});
+    // A follower renders the rows that the leader sends, a few at a time: these would take 10 GB.
+    let rows = "WITH c(x) AS (SELECT 1 UNION ALL SELECT x+1 FROM c LIMIT 50000)";
+    let named = json!([format!("{rows} SELECT NULL AS {} FROM c", "n".repeat(200_000))]).to_string();
+    let mut client = TcpStream::connect(&node.http).unwrap();
+    let head = "POST /db/query?associative&level=weak HTTP/1.1\r\nHost: localhost\r\nContent-Length";
+    write!(client, "{head}: {}\r\n\r\n{named}", named.len()).unwrap();
+    client.read_exact(&mut vec![0; 1_000_000]).unwrap();
+    drop(client);
     for answer in [
         node.send(Method::POST, "/db/query", &within, &reads).await,
         node.post("/v2/pipeline", &copies.to_string()).await,
@@ -208,6 +216,71 @@ async fn survive(count: usize) {
     let rows = again[0].say("/db/query", r#"["SELECT count(*) FROM kept"]"#).await;
     assert!(rows.contains(&format!("[[{}]]", count + 1)), "{rows}");
     assert_same_content(&again).await;
+}
+
+#[tokio::test]
+async fn answers_that_are_much_longer_than_their_values_leave_a_node_alive() {
+    let Some(group) = MemoryGroup::new("answers") else {
+        return;
+    };
+    let (_held, dir) = folder();
+    let node = Server::start_after(&group.enter(), &[], &dir, &[]).await;
+    execute(&node, "CREATE TABLE b(x BLOB)").await;
+    execute(
+        &node,
+        &format!("CREATE TABLE c(\"{}\" NOT NULL)", "c".repeat(1_000_000)),
+    )
+    .await;
+    // Each of these bytes takes six in JSON.
+    let escaped = "SELECT CAST(zeroblob(60000000) AS TEXT)";
+    let returning = "INSERT INTO b VALUES(zeroblob(33000000)) RETURNING x";
+    let mut names = vec!["INSERT INTO b VALUES(1)"];
+    names.extend(["SELECT * FROM c"; 2000]);
+    let pipeline = json!({"requests": [{"type": "execute", "stmt": {"sql": escaped}}]});
+    let (no_memory, has_run) = ("more memory than this node has left", "the request has run");
+    for (path, body, expected) in [
+        ("/db/query", json!([escaped]), no_memory),
+        ("/db/subscribe", json!([escaped]), no_memory),
+        ("/v2/pipeline", pipeline, no_memory),
+        ("/", json!({"statements": [escaped]}), no_memory),
+        ("/db/execute?pretty&blob_array", json!([returning]), has_run),
+        ("/db/request?atomic=false", json!(names), "more than a reply may hold"),
+        (
+            "/db/query",
+            json!(["SELECT json_extract('1', printf('%.*c', 50000000, 'x'))"]),
+            "xxx...\"",
+        ),
+        ("/db/execute", json!(vec![";"; 600_000]), "too many statements"),
+        (
+            "/",
+            json!({"statements": vec![";"; 1_100_000]}),
+            "more than 1000000 items",
+        ),
+    ] {
+        let answer = node.post(path, &body.to_string()).await.body;
+        assert!(answer.contains(expected), "{path}: {answer:.300}");
+    }
+    let rows = query(&node, "SELECT count(*) FROM b").await;
+    assert!(rows.contains("[[2]]"), "{rows}");
+
+    // Together these rows take more than the memory for reads, so each must wait until the client has taken the one before.
+    execute(&node, "UPDATE b SET x=zeroblob(30000000)").await;
+    let rows = query(&node, "SELECT p.x FROM b p, b, b").await;
+    assert!(rows.len() > 8 * 40_000_000 && rows.ends_with("]]}]}"), "{}", rows.len());
+    let mut idle = Vec::new();
+    let refusal = loop {
+        let mut client = TcpStream::connect(&node.http).unwrap();
+        let request = "GET /db/query?q=SELECT+x+FROM+b+LIMIT+1 HTTP/1.1\r\nHost: localhost\r\n\r\n";
+        client.write_all(request.as_bytes()).unwrap();
+        let mut first = [0; 4096];
+        let length = client.read(&mut first).unwrap();
+        let first = String::from_utf8_lossy(&first[..length]).into_owned();
+        if !first.contains("chunked") {
+            break first;
+        }
+        idle.push(client);
+    };
+    assert!(refusal.contains(no_memory), "{refusal}");
 }
 
 #[tokio::test]

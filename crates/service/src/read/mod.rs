@@ -11,12 +11,12 @@
 //!   others run (D10).
 //! * A slower client gets the rest from a file. No snapshot is held for it, unless too much is left.
 //! * A body that broke off ends in an error, never like a complete one.
+//! * A long row counts among the memory for reads before it is rendered, and until the client has taken it ([`Counted`]).
 //! * Dropping a body cancels its read.
 
 pub mod queries;
 pub(crate) mod thread;
 
-use std::collections::VecDeque;
 use std::fmt;
 use std::ops::ControlFlow;
 use std::pin::Pin;
@@ -27,12 +27,14 @@ use std::time::{Duration, Instant};
 use auth::Permission;
 use bytes::Bytes;
 use command::request::{ReadLevel, Statement};
-use command::rows::{CellRef, Columns, End, ReadEnd, Replayed, RowEncoder, RowSink, replay};
+use command::rows::{CellRef, Columns, End, ReadEnd, Replayed, RowEncoder, RowSink, replay_part};
 use futures_util::{Stream, StreamExt, stream};
+use sqlite::limits::{HeldMemory, held};
 use sqlite::{Cancel, Class, QueryOptions, StatementDescription};
 use store::Node;
 use store::environment::Runner;
 use store::node::ReadRequest;
+use tokio::runtime::{Handle, RuntimeFlavor};
 use tokio::sync::{OwnedSemaphorePermit, Semaphore};
 use tracing::error;
 
@@ -56,6 +58,20 @@ const THREADS_MAX: usize = 384;
 /// Maximum time that a read waits for a thread and a connection.
 const ADMISSION_TIME_MAX: Duration = Duration::from_secs(10);
 
+/// Bytes of changes or of results that a thread of the runtime may turn into JSON: that takes less than a millisecond as a rule.
+pub const INLINE_BYTES_MAX: u64 = 32 * 1024;
+
+/// Runs `work`, whose input has a length of `bytes`. Above [`INLINE_BYTES_MAX`], another thread takes over the tasks and sockets of
+/// this one meanwhile, so that Raft's heartbeats are not delayed. A runtime of one thread has no other.
+pub fn run_long<T>(bytes: u64, work: impl FnOnce() -> T) -> T {
+    let has_one_thread =
+        || Handle::try_current().is_ok_and(|runtime| runtime.runtime_flavor() == RuntimeFlavor::CurrentThread);
+    match bytes <= INLINE_BYTES_MAX || has_one_thread() {
+        true => work(),
+        false => tokio::task::block_in_place(work),
+    }
+}
+
 /// Runs `query`. Resolves once the answer is complete, or its first chunk is full.
 ///
 /// # Errors
@@ -70,7 +86,7 @@ pub(crate) async fn run<E: Encoder>(
     let mut at_once = AtOnce(encoder());
     if !run_at_once(service, backend, &query, &mut at_once) {
         // Boxed to keep the future of the common case small.
-        return Box::pin(thread::run(service, backend, query, encoder())).await;
+        return Box::pin(thread::run(service, backend, query, Counted::new(encoder()))).await;
     }
     let took = query.caller.began.elapsed();
     if service.is_slow(took) {
@@ -131,10 +147,16 @@ impl<E: Encoder> AtOnce<E> {
 
 impl<E: Encoder> RowSink for AtOnce<E> {
     fn columns(&mut self, columns: &Columns) -> ControlFlow<()> {
+        if columns.bytes() >= CHUNK_BYTES {
+            return ControlFlow::Break(());
+        }
         self.0.columns(columns)
     }
 
     fn row(&mut self, cells: &[CellRef<'_>]) -> ControlFlow<()> {
+        if values_bytes(cells) >= CHUNK_BYTES {
+            return ControlFlow::Break(());
+        }
         self.0.row(cells)?;
         self.room()
     }
@@ -284,6 +306,11 @@ impl fmt::Debug for Body {
 pub trait Encoder: RowSink + Sized + 'static {
     /// Returns the number of bytes that were rendered, but not taken.
     fn pending(&self) -> usize;
+    /// Returns the bytes that rendering `cells` as the next row takes at most. Escapes and indentation may make that many
+    /// times their length.
+    fn row_bytes_max(&self, cells: &[CellRef<'_>]) -> usize;
+    /// Allocates room for `bytes` more at once, so that a long row is not copied while it grows.
+    fn reserve(&mut self, bytes: usize);
     /// Takes the rendered bytes.
     fn take(&mut self) -> Vec<u8>;
     /// Ends the answer, and returns the bytes that were not taken.
@@ -311,6 +338,15 @@ impl Encoder for RowEncoder {
         self.bytes.len()
     }
 
+    fn row_bytes_max(&self, cells: &[CellRef<'_>]) -> usize {
+        // A tag and a variable-length integer for the row and for each cell.
+        values_bytes(cells) + 11 * (cells.len() + 1)
+    }
+
+    fn reserve(&mut self, bytes: usize) {
+        self.bytes.reserve(bytes);
+    }
+
     fn take(&mut self) -> Vec<u8> {
         std::mem::take(&mut self.bytes)
     }
@@ -318,6 +354,91 @@ impl Encoder for RowEncoder {
     fn finish(mut self, end: ReadEnd) -> Result<Vec<u8>, Unencodable> {
         self.read_end(&end);
         Ok(self.bytes)
+    }
+}
+
+/// Bytes of values from which on a row is counted before it is rendered.
+const COUNTED_ROW_BYTES_MIN: usize = 4096;
+
+/// Bytes that encoders take at most for each byte of the names and types of columns: they escape them, and keep copies.
+pub const COLUMNS_FACTOR: usize = 20;
+
+fn values_bytes(cells: &[CellRef<'_>]) -> usize {
+    cells.iter().map(CellRef::bytes).sum()
+}
+
+/// An encoder that counts columns and long rows among the memory for reads before it renders them. A statement fails if there is too
+/// little of that; its remaining rows are dropped.
+struct Counted<E> {
+    encoder: E,
+    columns_memory: HeldMemory,
+    /// The bytes that are not taken yet. Whoever takes them counts them from then on, with [`held`].
+    pending_memory: HeldMemory,
+    /// The error of the running statement, once it was refused memory.
+    refusal: Option<String>,
+}
+
+impl<E: Encoder> Counted<E> {
+    fn new(encoder: E) -> Self {
+        Self {
+            encoder,
+            columns_memory: HeldMemory::default(),
+            pending_memory: HeldMemory::default(),
+            refusal: None,
+        }
+    }
+}
+
+impl<E: Encoder> RowSink for Counted<E> {
+    fn columns(&mut self, columns: &Columns) -> ControlFlow<()> {
+        self.refusal = self.columns_memory.try_set(columns.bytes() * COLUMNS_FACTOR).err();
+        match self.refusal {
+            None => self.encoder.columns(columns),
+            Some(_) => ControlFlow::Continue(()),
+        }
+    }
+
+    fn row(&mut self, cells: &[CellRef<'_>]) -> ControlFlow<()> {
+        if self.refusal.is_some() {
+            return ControlFlow::Continue(());
+        }
+        if values_bytes(cells) >= COUNTED_ROW_BYTES_MIN {
+            let bytes = self.encoder.row_bytes_max(cells);
+            if let Err(refusal) = self.pending_memory.try_set(bytes) {
+                self.refusal = Some(refusal);
+                return ControlFlow::Continue(());
+            }
+            self.encoder.reserve(bytes);
+        }
+        self.encoder.row(cells)
+    }
+
+    fn end(&mut self, end: End, elapsed: Duration) -> ControlFlow<()> {
+        self.encoder.end(self.refusal.take().map_or(end, End::Failed), elapsed)
+    }
+}
+
+impl<E: Encoder> Encoder for Counted<E> {
+    fn pending(&self) -> usize {
+        self.encoder.pending()
+    }
+
+    fn row_bytes_max(&self, cells: &[CellRef<'_>]) -> usize {
+        self.encoder.row_bytes_max(cells)
+    }
+
+    fn reserve(&mut self, bytes: usize) {
+        self.encoder.reserve(bytes);
+    }
+
+    fn take(&mut self) -> Vec<u8> {
+        self.pending_memory.set(0);
+        self.encoder.take()
+    }
+
+    fn finish(self, end: ReadEnd) -> Result<Vec<u8>, Unencodable> {
+        let error = end.error.or(self.refusal);
+        self.encoder.finish(ReadEnd { error, ..end })
     }
 }
 
@@ -330,22 +451,22 @@ impl Encoder for RowEncoder {
 ///
 /// Nothing was sent to the client then.
 pub(crate) async fn render<E: Encoder>(rows: Body, encoder: E, bytes_max: u64) -> Result<Body, Error> {
-    let mut rendering = Rendering {
-        rows: None,
-        sink: Some(ChunkCutter {
-            encoder,
-            ready: VecDeque::new(),
-            bytes: 0,
-            bytes_max,
-        }),
-        ready: VecDeque::new(),
+    let (unread, rows) = match rows {
+        Body::Whole(rows) => (rows, None),
+        Body::Stream(chunks) => (Bytes::new(), Some(chunks)),
     };
-    match rows {
-        Body::Whole(rows) => rendering.take(&rows)?,
-        Body::Stream(chunks) => rendering.rows = Some(chunks),
-    }
+    let mut rendering = Rendering {
+        unread,
+        rows,
+        sink: Some(UntilFull {
+            encoder: Counted::new(encoder),
+            is_full: false,
+        }),
+        bytes: 0,
+        bytes_max,
+    };
     let first = rendering.next().await?.unwrap_or_default();
-    if rendering.sink.is_none() && rendering.ready.is_empty() {
+    if rendering.sink.is_none() {
         return Ok(Body::Whole(first));
     }
     let rest = stream::unfold(Some(rendering), async |rendering| {
@@ -360,100 +481,89 @@ pub(crate) async fn render<E: Encoder>(rows: Body, encoder: E, bytes_max: u64) -
 
 /// The rendering of an answer whose rows come from the leader.
 struct Rendering<E> {
+    /// The rows that have arrived and are not rendered yet. They may take many chunks: each may repeat the names of its columns.
+    unread: Bytes,
     rows: Option<Chunks>,
     /// `None` once all rows are rendered.
-    sink: Option<ChunkCutter<E>>,
-    /// The chunks that are left after the last row.
-    ready: VecDeque<Bytes>,
-}
-
-impl<E: Encoder> Rendering<E> {
-    /// Returns the next chunk; `None` at the end.
-    async fn next(&mut self) -> Result<Option<Bytes>, Error> {
-        loop {
-            let ready = self.sink.as_mut().map_or(&mut self.ready, |sink| &mut sink.ready);
-            if let Some(chunk) = ready.pop_front() {
-                return Ok(Some(chunk));
-            }
-            if self.sink.is_none() {
-                return Ok(None);
-            }
-            let rows = match &mut self.rows {
-                Some(rows) => rows.next().await,
-                None => None,
-            };
-            match rows {
-                Some(Ok(rows)) => self.take(&rows)?,
-                Some(Err(broken)) => return Err(Error::new(FailureKind::Failed, broken.to_string())),
-                None => return Err(Error::new(FailureKind::Failed, "the leader's answer has no end")),
-            }
-        }
-    }
-
-    /// Renders `rows`.
-    fn take(&mut self, rows: &[u8]) -> Result<(), Error> {
-        let Some(sink) = &mut self.sink else { return Ok(()) };
-        let end = match replay(rows, sink).map_err(|error| Error::new(FailureKind::Failed, error.to_string()))? {
-            Replayed::More => return Ok(()),
-            Replayed::Stopped if sink.is_too_long() => return Err(too_long(sink.bytes_max)),
-            // The encoder has stopped, and `finish` returns the reason.
-            Replayed::Stopped => ReadEnd::default(),
-            Replayed::Ended(end) => end,
-        };
-        if let Some(sink) = self.sink.take() {
-            let rest = sink.encoder.finish(end)?;
-            if sink.bytes_max > 0 && sink.bytes + rest.len() as u64 > sink.bytes_max {
-                return Err(too_long(sink.bytes_max));
-            }
-            self.ready = sink.ready;
-            self.ready.push_back(rest.into());
-        }
-        Ok(())
-    }
-}
-
-/// A sink that cuts the rendered bytes into chunks.
-struct ChunkCutter<E> {
-    encoder: E,
-    ready: VecDeque<Bytes>,
+    sink: Option<UntilFull<E>>,
     /// Bytes of all chunks so far.
     bytes: u64,
     bytes_max: u64,
 }
 
-impl<E: Encoder> ChunkCutter<E> {
-    fn is_too_long(&self) -> bool {
-        self.bytes_max > 0 && self.bytes > self.bytes_max
+impl<E: Encoder> Rendering<E> {
+    /// Returns the next chunk; `None` at the end.
+    async fn next(&mut self) -> Result<Option<Bytes>, Error> {
+        let Some(mut sink) = self.sink.take() else {
+            return Ok(None);
+        };
+        let chunk = loop {
+            let mut rest = &self.unread[..];
+            // Only a long row makes a chunk much longer than usual.
+            let replayed = run_long(rest.len() as u64 / 8, || replay_part(&mut rest, &mut sink));
+            match replayed.map_err(|error| Error::new(FailureKind::Failed, error.to_string()))? {
+                Replayed::More => {
+                    self.unread = Bytes::new();
+                    self.unread = self.receive().await?;
+                }
+                Replayed::Stopped if std::mem::take(&mut sink.is_full) => {
+                    // An empty rest does not keep the rows in memory.
+                    self.unread = self.unread.slice_ref(rest);
+                    break self.sink.insert(sink).encoder.take();
+                }
+                // The encoder has stopped, and `finish` returns the reason.
+                Replayed::Stopped => break sink.encoder.finish(ReadEnd::default())?,
+                Replayed::Ended(end) => break sink.encoder.finish(end)?,
+            }
+        };
+        self.bytes += chunk.len() as u64;
+        if self.bytes_max > 0 && self.bytes > self.bytes_max {
+            return Err(too_long(self.bytes_max));
+        }
+        Ok(Some(held(chunk)))
     }
 
-    fn cut(&mut self) -> ControlFlow<()> {
-        if self.encoder.pending() < CHUNK_BYTES {
-            return ControlFlow::Continue(());
-        }
-        let chunk = self.encoder.take();
-        self.bytes += chunk.len() as u64;
-        self.ready.push_back(chunk.into());
-        if self.is_too_long() {
-            ControlFlow::Break(())
-        } else {
-            ControlFlow::Continue(())
+    /// Waits for the next rows from the leader.
+    async fn receive(&mut self) -> Result<Bytes, Error> {
+        let rows = match &mut self.rows {
+            Some(rows) => rows.next().await,
+            None => None,
+        };
+        let rows = rows.ok_or_else(|| Error::new(FailureKind::Failed, "the leader's answer has no end"))?;
+        rows.map_err(|broken| Error::new(FailureKind::Failed, broken.to_string()))
+    }
+}
+
+/// A sink that pauses a replay whenever a chunk is full.
+struct UntilFull<E> {
+    encoder: Counted<E>,
+    /// Whether the last stop was such a pause, and not the encoder's.
+    is_full: bool,
+}
+
+impl<E: Encoder> UntilFull<E> {
+    fn pause_if_full(&mut self) -> ControlFlow<()> {
+        self.is_full = self.encoder.pending() >= CHUNK_BYTES;
+        match self.is_full {
+            true => ControlFlow::Break(()),
+            false => ControlFlow::Continue(()),
         }
     }
 }
 
-impl<E: Encoder> RowSink for ChunkCutter<E> {
+impl<E: Encoder> RowSink for UntilFull<E> {
     fn columns(&mut self, columns: &Columns) -> ControlFlow<()> {
         self.encoder.columns(columns)
     }
 
     fn row(&mut self, cells: &[CellRef<'_>]) -> ControlFlow<()> {
         self.encoder.row(cells)?;
-        self.cut()
+        self.pause_if_full()
     }
 
     fn end(&mut self, end: End, elapsed: Duration) -> ControlFlow<()> {
         self.encoder.end(end, elapsed)?;
-        self.cut()
+        self.pause_if_full()
     }
 }
 

@@ -17,6 +17,7 @@ use std::time::{Duration, Instant};
 use bytes::Bytes;
 use command::rows::{CellRef, Columns, End, ReadEnd, RowSink};
 use futures_util::Stream;
+use sqlite::limits::{HeldMemory, held};
 use sqlite::read::scheduler::{self, Work, step_back};
 use sqlite::{Cancel, QueryOptions, TemporaryFile, disk};
 use store::Node;
@@ -35,6 +36,9 @@ const PATIENCE_SHARE: u32 = 6;
 
 /// Bytes of the file for a slow client per millisecond that it may stall.
 const SPILL_BYTES_PER_MS: u64 = 32 * 1024;
+
+/// Bytes from which on a chunk is long. Only one long chunk waits for the client, since each counts among the memory for reads.
+const LONG_CHUNK_BYTES: usize = 1 << 20;
 
 /// The error of an answer whose client has stalled.
 const STALLED: &str = "the client took no data for too long";
@@ -78,7 +82,7 @@ pub(super) async fn run<E: Encoder>(
         drop(permit);
     });
     match opening.await {
-        Ok(Opening::Whole(bytes)) => Ok(Body::Whole(bytes.into())),
+        Ok(Opening::Whole(bytes)) => Ok(Body::Whole(held(bytes))),
         Ok(Opening::Stream(chunks)) => Ok(Body::Stream(Box::pin(BodyReceiver {
             chunks,
             _cancel: cancel,
@@ -128,7 +132,7 @@ impl<E: Encoder> ChunkSink<E> {
         if self.encoder.pending() < CHUNK_BYTES {
             return ControlFlow::Continue(());
         }
-        self.chunks.put(self.encoder.take())
+        self.chunks.put(held(self.encoder.take()))
     }
 }
 
@@ -193,13 +197,14 @@ enum State {
 
 impl BodySender {
     /// Sends a full chunk, or writes it to the file if the client is slow.
-    fn put(&mut self, chunk: Vec<u8>) -> ControlFlow<()> {
+    fn put(&mut self, chunk: Bytes) -> ControlFlow<()> {
         if self.is_too_long(chunk.len()) {
             return ControlFlow::Break(());
         }
+        let is_long = chunk.len() >= LONG_CHUNK_BYTES;
         self.state = match mem::replace(&mut self.state, State::Ended) {
             State::Unopened(opening) => Self::open(opening, chunk),
-            State::Open { tx, last_permit } => match self.send(&tx, chunk.into()) {
+            State::Open { tx, last_permit } => match self.send(&tx, chunk) {
                 Ok(()) => State::Open { tx, last_permit },
                 Err(Some(chunk)) => match SpillFile::new(&self.node, self.spill_bytes_max()) {
                     Ok(spill_file) => self.spill(&chunk, tx, last_permit, spill_file),
@@ -215,6 +220,11 @@ impl BodySender {
             } => self.spill(&chunk, tx, last_permit, spill_file),
             State::Ended => State::Ended,
         };
+        if let (State::Open { tx, .. }, true) = (&self.state, is_long) {
+            let began = Instant::now();
+            scheduler::rest(|| self.wait_until_empty(tx, self.patience()));
+            self.waited += began.elapsed();
+        }
         match self.state {
             State::Ended => ControlFlow::Break(()),
             State::Unopened(_) | State::Open { .. } | State::Spilling { .. } => ControlFlow::Continue(()),
@@ -228,7 +238,7 @@ impl BodySender {
         }
         match mem::replace(&mut self.state, State::Ended) {
             State::Unopened(opening) => drop(opening.send(Opening::Whole(rest))),
-            State::Open { last_permit, .. } => drop(last_permit.send(Ok(rest.into()))),
+            State::Open { last_permit, .. } => drop(last_permit.send(Ok(held(rest)))),
             State::Spilling {
                 tx,
                 last_permit,
@@ -273,13 +283,13 @@ impl BodySender {
     }
 
     /// Starts to stream the answer with its first chunk.
-    fn open(opening: oneshot::Sender<Opening>, first: Vec<u8>) -> State {
+    fn open(opening: oneshot::Sender<Opening>, first: Bytes) -> State {
         // One place more, for the last chunk or an error.
         let (tx, rx) = mpsc::channel(CHUNKS_MAX + 1);
         let Ok(last_permit) = tx.clone().try_reserve_owned() else {
             return State::Ended;
         };
-        let is_sent = tx.try_send(Ok(first.into())).is_ok() && opening.send(Opening::Stream(rx)).is_ok();
+        let is_sent = tx.try_send(Ok(first)).is_ok() && opening.send(Opening::Stream(rx)).is_ok();
         if is_sent {
             State::Open { tx, last_permit }
         } else {
@@ -293,19 +303,32 @@ impl BodySender {
     ///
     /// The chunk if the client is too slow to wait for; `None` if it has gone.
     fn send(&mut self, tx: &mpsc::Sender<Chunk>, chunk: Bytes) -> Result<(), Option<Bytes>> {
+        if chunk.len() >= LONG_CHUNK_BYTES && self.patience().is_zero() && !tx.is_closed() {
+            return Err(Some(chunk));
+        }
         let chunk = match tx.try_send(Ok(chunk)) {
             Ok(()) => return Ok(()),
             Err(TrySendError::Closed(_)) => return Err(None),
             Err(TrySendError::Full(chunk)) => chunk,
         };
-        let patience = (self.stall_max / PATIENCE_SHARE).saturating_sub(self.waited);
         let began = Instant::now();
-        let sent = scheduler::rest(|| self.runtime.block_on(tx.send_timeout(chunk, patience)));
+        let sent = scheduler::rest(|| self.runtime.block_on(tx.send_timeout(chunk, self.patience())));
         self.waited += began.elapsed();
         sent.map_err(|unsent| match unsent {
             SendTimeoutError::Timeout(chunk) => chunk.ok(),
             SendTimeoutError::Closed(_) => None,
         })
+    }
+
+    /// Returns the time for which the read may still wait for its client with its snapshot.
+    fn patience(&self) -> Duration {
+        (self.stall_max / PATIENCE_SHARE).saturating_sub(self.waited)
+    }
+
+    /// Waits until the client has taken all chunks out of the channel, or has gone. Returns false if that takes longer than `timeout`.
+    fn wait_until_empty(&self, tx: &mpsc::Sender<Chunk>, timeout: Duration) -> bool {
+        let emptied = async { tokio::time::timeout(timeout, tx.reserve_many(CHUNKS_MAX)).await };
+        self.runtime.block_on(emptied).is_ok()
     }
 
     /// Writes a chunk to the file. Once the file is full, sends it to the client while the read waits with its
@@ -347,8 +370,9 @@ impl BodySender {
     /// Sends the contents of the file at the speed of the client.
     fn unspill(&self, tx: &mpsc::Sender<Chunk>, spill_file: SpillFile) -> Result<(), Broken> {
         let is_taken = spill_file.send(|chunk| {
-            let sent = tx.send_timeout(Ok(chunk.into()), self.stall_max);
-            self.runtime.block_on(sent).is_ok()
+            let is_long = chunk.len() >= LONG_CHUNK_BYTES;
+            let sent = tx.send_timeout(Ok(chunk), self.stall_max);
+            self.runtime.block_on(sent).is_ok() && (!is_long || self.wait_until_empty(tx, self.stall_max))
         });
         match is_taken.map_err(no_file)? {
             true => Ok(()),
@@ -454,16 +478,20 @@ impl SpillFile {
     ///
     /// # Errors
     ///
-    /// Errors of the file system.
-    fn send(mut self, mut send: impl FnMut(Vec<u8>) -> bool) -> io::Result<bool> {
+    /// Errors of the file system; too little memory for reads.
+    fn send(mut self, mut send: impl FnMut(Bytes) -> bool) -> io::Result<bool> {
         let end = self.file.stream_position()?;
         self.file.rewind()?;
         while self.file.stream_position()? < end {
             let mut length = [0; 8];
             self.file.read_exact(&mut length)?;
-            let mut chunk = vec![0; usize::try_from(u64::from_le_bytes(length)).unwrap_or(usize::MAX)];
+            let length = usize::try_from(u64::from_le_bytes(length)).unwrap_or(usize::MAX);
+            let mut memory = HeldMemory::default();
+            memory.try_set(length).map_err(io::Error::other)?;
+            let mut chunk = vec![0; length];
             self.file.read_exact(&mut chunk)?;
-            if !send(chunk) {
+            drop(memory);
+            if !send(held(chunk)) {
                 return Ok(false);
             }
         }

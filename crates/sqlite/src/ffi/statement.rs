@@ -427,6 +427,19 @@ impl<'a> Execution<'a> {
         self.raw.columns()
     }
 
+    /// Returns the length of the names and types of the columns, without copying them.
+    pub fn columns_bytes(&self) -> usize {
+        let pointer = self.raw.pointer();
+        // SAFETY: the statement is alive, and each text is measured before the next call.
+        unsafe {
+            let column_bytes = |column| {
+                text_bytes(ffi::sqlite3_column_name(pointer, column)).len()
+                    + text_bytes(ffi::sqlite3_column_decltype(pointer, column)).len()
+            };
+            (0..ffi::sqlite3_column_count(pointer)).map(column_bytes).sum()
+        }
+    }
+
     /// Returns the columns with the tables that they come from.
     pub fn columns_with_tables(&mut self) -> Columns {
         let mut columns = Columns::clone(&self.raw.columns());
@@ -441,6 +454,9 @@ impl Drop for Execution<'_> {
     }
 }
 
+/// Bytes of an error message. SQLite quotes names and values in full, which may have many megabytes.
+const MESSAGE_BYTES_MAX: usize = 16 * 1024;
+
 /// An error that SQLite reports for a statement. Such an error is a result for the user, with the text unchanged.
 #[derive(Clone, Debug, PartialEq, Eq, thiserror::Error)]
 #[error("{message}")]
@@ -452,6 +468,16 @@ pub struct StatementError {
 }
 
 impl StatementError {
+    /// Cuts a message that is longer than `bytes_max`, and marks the cut with `...`.
+    #[must_use]
+    pub(crate) fn shortened(mut self, bytes_max: usize) -> Self {
+        if self.message.len() > bytes_max {
+            let end = (0..=bytes_max).rfind(|end| self.message.is_char_boundary(*end));
+            self.message = format!("{}...", &self.message[..end.unwrap_or(0)]);
+        }
+        self
+    }
+
     /// Creates the error for a failure that this crate finds, not SQLite.
     pub fn new(message: impl Into<String>) -> Self {
         Self {
@@ -665,11 +691,8 @@ unsafe fn bytes(pointer: *const u8, length: c_int) -> &'static [u8] {
 ///
 /// `pointer` is null or a text that ends with NUL.
 unsafe fn text(pointer: *const c_char) -> String {
-    if pointer.is_null() {
-        return String::new();
-    }
     // SAFETY: promised by the caller.
-    unsafe { CStr::from_ptr(pointer) }.to_string_lossy().into_owned()
+    String::from_utf8_lossy(unsafe { text_bytes(pointer) }).into_owned()
 }
 
 /// Returns SQLite's code and message for the last call.
@@ -679,6 +702,20 @@ unsafe fn text(pointer: *const c_char) -> String {
 /// `db` is an open connection whose last call failed with `code`.
 unsafe fn failure(db: *mut ffi::sqlite3, code: c_int) -> StatementError {
     // SAFETY: promised by the caller; the text is copied at once.
-    let message = unsafe { text(ffi::sqlite3_errmsg(db)) };
-    StatementError { code, message }
+    let whole = unsafe { text_bytes(ffi::sqlite3_errmsg(db)) };
+    let message = String::from_utf8_lossy(&whole[..whole.len().min(MESSAGE_BYTES_MAX + 1)]).into_owned();
+    StatementError { code, message }.shortened(MESSAGE_BYTES_MAX)
+}
+
+/// Borrows a text of SQLite; empty for a null pointer.
+///
+/// # Safety
+///
+/// `pointer` is null, or points to a text with a NUL at its end that does not change while the result is used.
+unsafe fn text_bytes<'t>(pointer: *const c_char) -> &'t [u8] {
+    if pointer.is_null() {
+        return &[];
+    }
+    // SAFETY: promised by the caller.
+    unsafe { CStr::from_ptr(pointer) }.to_bytes()
 }

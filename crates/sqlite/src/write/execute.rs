@@ -34,7 +34,7 @@ use crate::write::authorizer::Settings;
 use crate::write::engine::{Engine, Spent, StatementFlags};
 use crate::write::script::UNFINISHED;
 use crate::write::script::is_blank;
-use crate::write::values::{Bindings, CollectedRows, Got};
+use crate::write::values::{Bindings, CollectedRows, Got, shorten_for_reply};
 
 /// Units of one entry that may roll back the transaction, each costing a run of the entry from its start.
 const ROLLBACKS_MAX: usize = 64;
@@ -368,8 +368,9 @@ impl<'a> Entry<'a> {
                 }
                 answer.outcome
             }
-            Err(failed) => {
+            Err(mut failed) => {
                 self.effect_hash.error(failed.error.primary());
+                failed.error = shorten_for_reply(failed.error, self.request.statements.len());
                 failed.into_outcome()
             }
         };
@@ -648,15 +649,15 @@ impl<'a> Entry<'a> {
         if is_bounded && self.savepoint_policy == SavepointPolicy::Careful {
             connection::count_bytes(self.engine.connection(), context, false);
         }
-        if let Some(rows) = &mut rows {
-            rows.set_columns(&mut execution);
-        }
+        let set_columns = |rows: &mut CollectedRows| rows.set_columns(&mut execution, &mut self.reply_bytes_left);
+        let named = rows.as_mut().map_or(Ok(()), set_columns);
+        self.reply_cut |= named.is_err();
         drop(execution);
         if counts {
             self.changes = self.engine.changes();
             self.changed_rows = self.changes;
         }
-        match ended {
+        match ended.and(named) {
             Ok(()) => Ok(Answer {
                 outcome: self.outcome(rows, readonly),
                 returning: counts && has_columns,

@@ -13,7 +13,7 @@
 use std::sync::Arc;
 
 use bytes::Bytes;
-use command::request::{Cell, OutcomeKind, Parameter, Row, Rows, StatementResult, Value};
+use command::request::{Cell, OutcomeKind, Parameter, Row, Rows, StatementResult, Value, WriteReply};
 use command::rows::{CellRef, Columns};
 use rusqlite::ffi::SQLITE_TOOBIG;
 
@@ -214,10 +214,7 @@ impl CollectedRows {
             .checked_sub(cost)
             .filter(|_| limits::take_result_memory(cost))
         else {
-            return Err(StatementError {
-                code: SQLITE_TOOBIG,
-                message: TOO_LARGE.to_owned(),
-            });
+            return Err(too_large());
         };
         *bytes_left = left;
         self.rows.push(Row {
@@ -226,9 +223,23 @@ impl CollectedRows {
         Ok(())
     }
 
-    /// Sets the names and types of the columns, which are final after the first step.
-    pub(crate) fn set_columns(&mut self, execution: &mut Execution<'_>) {
-        self.columns = Some(execution.columns());
+    /// Sets the names and types of the columns, which are final after the first step, and subtracts their bytes from `bytes_left`.
+    ///
+    /// # Errors
+    ///
+    /// `SQLITE_TOOBIG` when the reply has grown too large.
+    pub(crate) fn set_columns(
+        &mut self,
+        execution: &mut Execution<'_>,
+        bytes_left: &mut u64,
+    ) -> Result<(), StatementError> {
+        let text_bytes = execution.columns_bytes() as u64;
+        *bytes_left = bytes_left.checked_sub(text_bytes).ok_or_else(too_large)?;
+        let columns = execution.columns();
+        let overhead = columns.names.len() as u64 * CELL_OVERHEAD_BYTES;
+        *bytes_left = bytes_left.checked_sub(overhead).ok_or_else(too_large)?;
+        self.columns = Some(columns);
+        Ok(())
     }
 
     /// Checks whether there is a row.
@@ -248,21 +259,42 @@ impl CollectedRows {
     }
 }
 
-/// Returns the bytes that the rows of `result` take in memory.
+/// Cuts the message of `error` to its share of the reply to so many `statements`.
+///
+/// Messages do not count among the bytes of a reply, since they may differ between replicas.
+pub(crate) fn shorten_for_reply(error: StatementError, statements: usize) -> StatementError {
+    const MESSAGES_BYTES_MAX: usize = 16 << 20;
+    const MESSAGE_BYTES_MIN: usize = 128;
+    error.shortened((MESSAGES_BYTES_MAX / statements.max(1)).max(MESSAGE_BYTES_MIN))
+}
+
+/// Returns the sum of [`result_bytes`] over the results of `reply`.
+pub fn reply_bytes(reply: &WriteReply) -> usize {
+    reply.outcomes.iter().map(result_bytes).sum()
+}
+
+/// Returns the bytes that the rows, columns and error of `result` take in memory.
 pub fn result_bytes(result: &StatementResult) -> usize {
-    let Some(OutcomeKind::Rows(rows)) = &result.kind else {
-        return 0;
+    let rows = match &result.kind {
+        Some(OutcomeKind::Rows(rows)) => rows,
+        Some(OutcomeKind::Error(message)) => return message.len(),
+        Some(OutcomeKind::Changes(_)) | None => return 0,
     };
     let cells = rows.rows.iter().flat_map(|row| &row.cells);
-    cells.map(|cell| memory_bytes(&cell.into()) as usize).sum()
+    let texts = rows.names.iter().chain(&rows.types).chain(&rows.error);
+    cells.map(|cell| memory_bytes(&cell.into()) as usize).sum::<usize>()
+        + texts.map(|text| size_of::<String>() + text.len()).sum::<usize>()
+}
+
+fn too_large() -> StatementError {
+    StatementError {
+        code: SQLITE_TOOBIG,
+        message: TOO_LARGE.to_owned(),
+    }
 }
 
 fn memory_bytes(cell: &CellRef<'_>) -> u64 {
-    let bytes = match cell {
-        CellRef::Null | CellRef::Integer(_) | CellRef::Real(_) => 0,
-        CellRef::Text(bytes) | CellRef::Blob(bytes) => bytes.len() as u64,
-    };
-    bytes + CELL_OVERHEAD_BYTES
+    cell.bytes() as u64 + CELL_OVERHEAD_BYTES
 }
 
 fn owned_cell(cell: &CellRef<'_>) -> Cell {

@@ -28,8 +28,6 @@ pub mod state_hash;
 pub(crate) mod thread;
 pub(crate) mod transaction;
 
-#[cfg(debug_assertions)]
-use std::cell::RefCell;
 use std::path::Path;
 use std::slice;
 use std::sync::Arc;
@@ -41,7 +39,7 @@ use command::fault;
 use command::request::{Key, WriteReply, WriteRequest};
 use parking_lot::Mutex;
 use prost::Message;
-use sqlite::{Conclusion, ForkPool, Options, Readers, RetryState, SavepointPolicy, Writer};
+use sqlite::{Conclusion, ForkPool, Options, Readers, RetryState, SavepointPolicy, Writer, reply_bytes};
 use tokio::time::Instant;
 
 use crate::apply::changes::ChangeWriter;
@@ -56,6 +54,8 @@ use crate::environment::Clocks;
 use crate::environment::crash_guard::CrashGuard;
 
 pub use crate::apply::load::{Generations, ONLY_THE_BOOTED, Switched};
+#[cfg(debug_assertions)]
+pub use crate::apply::thread::listen;
 pub use command::Position;
 pub use sqlite::Error;
 
@@ -64,6 +64,9 @@ mod tests;
 
 const SKIPPED: &str = "this entry was skipped, since it held up all others: it has had no effect";
 const SETTINGS_FIXED: &str = "the cluster has settings already";
+
+/// Bytes of replies after which they are sent before further entries are applied. Each entry may have a long one.
+const REPLIES_BYTES_MAX: usize = 16 << 20;
 
 /// The apply core: the database that this node writes to, and the state that belongs to it.
 pub struct Applier {
@@ -301,11 +304,16 @@ impl Applier {
     /// If `batch` does not follow: an entry would be lost or take effect twice, or the log contradict the database.
     pub fn apply(&mut self, batch: &[Entry]) -> Result<Vec<WriteReply>, Error> {
         let mut replies = Vec::with_capacity(batch.len());
-        self.apply_some(batch, &mut replies)?;
+        while replies.len() < batch.len() {
+            let mut some = Vec::new();
+            self.apply_some(&batch[replies.len()..], &mut some)?;
+            replies.append(&mut some);
+        }
         Ok(replies)
     }
 
-    /// Applies `batch` like [`Self::apply`], and adds the replies to `replies`, which must be empty.
+    /// Applies `batch` like [`Self::apply`], and adds the replies to `replies`, which must be empty. Stops before the end
+    /// of the batch once the replies have [`REPLIES_BYTES_MAX`].
     ///
     /// # Errors
     ///
@@ -317,7 +325,7 @@ impl Applier {
     /// See [`Self::apply`].
     pub(crate) fn apply_some(&mut self, batch: &[Entry], replies: &mut Vec<WriteReply>) -> Result<(), Error> {
         #[cfg(debug_assertions)]
-        show_to_listener(batch);
+        thread::show_to_listener(batch);
         self.undo_unfinished()?;
         let applied = self.apply_all(batch, replies);
         if applied.is_err() {
@@ -334,7 +342,8 @@ impl Applier {
 
     fn apply_all(&mut self, batch: &[Entry], replies: &mut Vec<WriteReply>) -> Result<(), Error> {
         let (began, mut rest) = (Instant::now(), batch);
-        while let Some(first) = rest.first() {
+        let mut bytes = 0;
+        while let Some(first) = rest.first().filter(|_| bytes < REPLIES_BYTES_MAX) {
             let lack = self.options.extensions.check().err();
             // The first entry must be examined alone if an extension is missing.
             let most = if lack.is_some() { 1 } else { rest.len() };
@@ -355,6 +364,7 @@ impl Applier {
                 .take_while(|entry| !runs_outside_transaction(entry));
             let together = shared.count();
             let taken = self.apply_in_shared_transaction(&rest[..together], replies)?;
+            bytes += replies[replies.len() - taken..].iter().map(reply_bytes).sum::<usize>();
             rest = &rest[taken..];
         }
         self.inline_policy.learn(batch, began.elapsed());
@@ -397,13 +407,14 @@ impl Applier {
         entries: &[Entry],
         replies: &mut Vec<WriteReply>,
     ) -> Result<usize, Error> {
-        let before = replies.len();
+        let (before, mut bytes) = (replies.len(), 0);
         self.note_running(entries);
         self.begin()?;
         for (taken, entry) in entries.iter().enumerate() {
             match self.apply_entry(entry, SavepointPolicy::Quick, RetryState::default())? {
                 EntryOutcome::In(reply) => {
                     self.record_hash();
+                    bytes += reply_bytes(&reply);
                     replies.push(reply);
                 }
                 EntryOutcome::Undo(savepoint_policy, retry_state) => {
@@ -420,7 +431,7 @@ impl Applier {
                     return Ok(taken + 1);
                 }
             }
-            if self.as_open().writer.needs_own_transaction() && taken + 1 < entries.len() {
+            if bytes >= REPLIES_BYTES_MAX || self.as_open().writer.needs_own_transaction() {
                 return self.commit_shared_transaction(&entries[..=taken], before, replies);
             }
         }
@@ -872,29 +883,4 @@ fn may_change_connection(entry: &Entry) -> bool {
         Some(Action::Change(change)) => change.extensions.is_some() || change.captures_changes.is_some(),
         _ => false,
     }
-}
-
-/// A function that receives each batch before it is applied. For the simulator, which runs all nodes on one thread.
-#[cfg(debug_assertions)]
-type Listener = Box<dyn FnMut(&[Entry])>;
-
-#[cfg(debug_assertions)]
-thread_local! {
-    static LISTENER: RefCell<Option<Listener>> = const { RefCell::new(None) };
-}
-
-/// Shows `listener` each batch that any node of this thread applies from now on, also those that are applied again
-/// after a crash or once there is room.
-#[cfg(debug_assertions)]
-pub fn listen(listener: impl FnMut(&[Entry]) + 'static) {
-    LISTENER.set(Some(Box::new(listener)));
-}
-
-#[cfg(debug_assertions)]
-fn show_to_listener(batch: &[Entry]) {
-    LISTENER.with_borrow_mut(|listener| {
-        if let Some(listener) = listener {
-            listener(batch);
-        }
-    });
 }

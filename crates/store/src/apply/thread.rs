@@ -11,6 +11,8 @@
 //!  maintenance ───┘
 //! ```
 
+#[cfg(debug_assertions)]
+use std::cell::RefCell;
 use std::sync::Arc;
 use std::sync::atomic::{AtomicBool, AtomicU64, Ordering};
 use std::time::{Duration, Instant};
@@ -25,8 +27,6 @@ use sqlite::{Error, RetryState, SavepointPolicy};
 use tokio::runtime::Handle;
 use tokio::sync::{mpsc, oneshot};
 
-#[cfg(debug_assertions)]
-use crate::apply::show_to_listener;
 use crate::apply::{Applier, CommitOutcome, Entry, EntryOutcome, runs_outside_transaction};
 use crate::environment::Runner;
 use crate::shape::{Shape, Shapes};
@@ -476,4 +476,29 @@ fn watch(watched_job: &WatchedJob, runtime: &Handle) {
             thread::sleep(WATCH_INTERVAL);
         }
     }
+}
+
+/// A function that receives each batch before it is applied. For the simulator, which runs all nodes on one thread.
+#[cfg(debug_assertions)]
+type Listener = Box<dyn FnMut(&[Entry])>;
+
+#[cfg(debug_assertions)]
+thread_local! {
+    static LISTENER: RefCell<Option<Listener>> = const { RefCell::new(None) };
+}
+
+/// Shows `listener` each batch that any node of this thread applies from now on, also those that are applied again
+/// after a crash or once there is room.
+#[cfg(debug_assertions)]
+pub fn listen(listener: impl FnMut(&[Entry]) + 'static) {
+    LISTENER.set(Some(Box::new(listener)));
+}
+
+#[cfg(debug_assertions)]
+pub(super) fn show_to_listener(batch: &[Entry]) {
+    LISTENER.with_borrow_mut(|listener| {
+        if let Some(listener) = listener {
+            listener(batch);
+        }
+    });
 }

@@ -521,8 +521,11 @@ impl Replay {
     }
 
     fn run(&mut self, batch: &mut Vec<Entry>) -> Result<(), Error> {
-        self.applier.apply(batch)?;
-        batch.clear();
+        while !batch.is_empty() {
+            let mut replies = Vec::new();
+            self.applier.apply_some(batch, &mut replies)?;
+            batch.drain(..replies.len());
+        }
         Ok(())
     }
 

@@ -228,7 +228,7 @@ impl Node {
             self.inner.raft_node.ensure_elected()?;
             return Err(Error::Transferring);
         }
-        let mut permit = self.inner.budget.take(proposal.bytes().len())?;
+        let mut permit = self.inner.budget.take(proposal.size())?;
         if !self.inner.settings_fixed.initialized() {
             // No command is proposed before this succeeds. Boxed to keep the future of every other write small.
             Box::pin(tokio::time::timeout_at(deadline, self.fix_settings()))
@@ -247,7 +247,7 @@ impl Node {
                 {
                     tokio::time::sleep(LEASE_PAUSE).await;
                     proposal = proposal.at(self.inner.environment.clock.now_us());
-                    permit = self.inner.budget.take(proposal.bytes().len())?;
+                    permit = self.inner.budget.take(proposal.size())?;
                 }
                 Ok(answer) => return answer.map(|answer| answer.0),
                 Err(_) => return Err(Error::Unconfirmed),
@@ -273,7 +273,7 @@ impl Node {
         if applied.map_err(|e| Error::Stopped(e.to_string()))?.is_none() {
             let command = Command::new(Some(Action::Settings(inner.flags.own().clone())));
             let proposal = Proposal::new(command);
-            let permit = inner.budget.take(proposal.bytes().len())?;
+            let permit = inner.budget.take(proposal.size())?;
             match inner
                 .raft_node
                 .propose(proposal, permit, inner.config.apply_timeout)

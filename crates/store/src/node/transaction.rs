@@ -501,12 +501,14 @@ impl Work {
         statements: Vec<TransactionStatement>,
         shown: usize,
     ) -> Result<Option<Vec<StatementResult>>, String> {
-        let mut results = Vec::new();
+        let (mut results, mut memory, mut bytes) = (Vec::new(), HeldMemory::default(), 0);
         for (place, statement) in statements.into_iter().enumerate() {
             let digest = statement.digest.clone();
             let result = self.run(statement, 0)?;
             let is_equal = self.entry.statements.last().is_some_and(|last| last.digest == digest);
             if place >= shown {
+                bytes += result_bytes(&result);
+                memory.try_set(bytes)?;
                 results.push(result);
             } else if !is_equal || self.has_rolled_back {
                 return Ok(None);
@@ -527,7 +529,7 @@ impl Work {
         let shown = ran.map_err(|error| error.to_string())?;
         statement.digest = shown.digest.to_vec().into();
         statement.can_skip = shown.can_skip;
-        self.bytes += statement.encoded_len();
+        self.bytes += statement.encoded_len() + statement.statement.as_ref().map_or(0, Statement::overhead_bytes);
         if self.bytes > COMMAND_BYTES_MAX {
             return Err(TOO_LARGE.to_owned());
         }

@@ -582,7 +582,7 @@ fn skipped_by(entry: &Entry) -> Option<u64> {
 /// Estimates the memory of an entry: its body, and as much again for its decoded form.
 fn cost(entry: &Entry) -> usize {
     match &entry.payload {
-        EntryPayload::Normal(proposal) => 128 + 2 * proposal.bytes().len(),
+        EntryPayload::Normal(proposal) => 128 + 2 * proposal.size(),
         EntryPayload::Blank | EntryPayload::Membership(_) => 256,
     }
 }

@@ -28,10 +28,10 @@ mod tests;
 /// Time in microseconds after which a waiting proposal gets a new time: half of the step back in time that is tolerated.
 const WAIT_MAX_US: i64 = sqlite::clock::BEHIND_MAX_US / 2;
 
-/// Bytes of the largest encoded command. One entry is read, sent and applied as a whole.
+/// The largest [`Proposal::size`]. One entry is read, sent and applied as a whole.
 pub(crate) const COMMAND_BYTES_MAX: usize = 64 * 1024 * 1024;
 
-/// Encoded bytes of all proposals that are not applied yet. Beyond this a write is refused at once instead of queued. A bulk
+/// The size of all proposals that are not applied yet. Beyond this a write is refused at once instead of queued. A bulk
 /// request of the largest size leaves as much again for others.
 const PROPOSALS_BYTES_MAX: usize = 2 * COMMAND_BYTES_MAX;
 
@@ -102,6 +102,12 @@ impl Proposal {
 
     pub(crate) fn bytes(&self) -> &Bytes {
         &self.bytes
+    }
+
+    /// Returns the bytes that the proposal counts with in all limits on memory. It takes about twice as much: it is kept encoded and
+    /// decoded.
+    pub(crate) fn size(&self) -> usize {
+        self.bytes.len() + self.command.overhead_bytes()
     }
 
     pub(crate) fn command(&self) -> &Arc<Command> {

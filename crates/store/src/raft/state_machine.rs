@@ -162,9 +162,16 @@ impl StateMachine {
         let wait = &self.progress.apply_wait;
         let mut pauses = Pauses::new();
         loop {
-            let Err(failed_batch) = self.try_batch(batch, committed).await? else {
-                wait.end();
-                return Ok(());
+            let failed_batch = match self.try_batch(batch, committed).await? {
+                Ok(rest) => {
+                    wait.end();
+                    if rest.entries.is_empty() {
+                        return Ok(());
+                    }
+                    batch = rest;
+                    continue;
+                }
+                Err(failed_batch) => failed_batch,
             };
             if !failed_batch.error.may_succeed_later() {
                 return self.give_up(*failed_batch);
@@ -190,8 +197,8 @@ impl StateMachine {
         }
     }
 
-    /// Applies the entries of a batch for which there is room.
-    async fn try_batch(&self, batch: Batch, committed: Instant) -> io::Result<Result<(), Box<FailedBatch>>> {
+    /// Applies the entries of a batch for which there is room. Returns those that are left after long replies.
+    async fn try_batch(&self, batch: Batch, committed: Instant) -> io::Result<Result<Batch, Box<FailedBatch>>> {
         let progress = self.progress.clone();
         let at_once = self.executor.run_at_once(|applier| {
             let applied = applier.apply_at_once(&batch.entries);
@@ -493,7 +500,6 @@ struct Batch {
     entries: Vec<apply::Entry>,
     responders: Vec<Option<Responder>>,
     bytes: usize,
-    last: u64,
 }
 
 impl Batch {
@@ -501,45 +507,43 @@ impl Batch {
         self.entries.push(applicable(entry));
         self.responders.push(responder);
         if let EntryPayload::Normal(proposal) = &entry.payload {
-            self.bytes += proposal.bytes().len();
+            self.bytes += proposal.size();
         }
-        self.last = entry.log_id.index;
     }
 
     fn is_full(&self) -> bool {
         self.entries.len() >= BATCH_ENTRIES_MAX || self.bytes >= BATCH_BYTES_MAX
     }
 
-    /// Sends the replies of all entries that are committed. After an error these are the first ones, or none.
+    /// Sends the replies of all entries that are committed, and returns the other entries.
     fn reply_to_clients(
         mut self,
         replies: Vec<WriteReply>,
         applied: Result<(), (sqlite::Error, Applied)>,
         progress: &NodeProgress,
         committed: Instant,
-    ) -> Result<(), Box<FailedBatch>> {
-        let (done, last) = match &applied {
-            Ok(()) => (self.entries.len(), self.last),
-            Err((error, _)) if !error.may_succeed_later() => (0, 0),
-            Err((_, state)) => (replies.len(), state.position.map_or(0, |at| at.index)),
+    ) -> Result<Self, Box<FailedBatch>> {
+        let done = match &applied {
+            Err((error, _)) if !error.may_succeed_later() => 0,
+            Ok(()) | Err(_) => replies.len(),
         };
-        self.entries.drain(..done);
-        if done > 0 {
+        if let Some(last) = self.entries.drain(..done).next_back() {
             progress.metrics.applied(done, committed);
-            progress.applied.send_replace(last);
+            progress.applied.send_replace(last.position.index);
         }
         for (responder, reply) in self.responders.drain(..done).zip(replies) {
             if let Some(responder) = responder {
                 responder.send(Answer(reply));
             }
         }
-        applied.map_err(|(error, state)| {
-            Box::new(FailedBatch {
+        match applied {
+            Ok(()) => Ok(self),
+            Err((error, state)) => Err(Box::new(FailedBatch {
                 error,
                 state,
                 rest: self,
-            })
-        })
+            })),
+        }
     }
 }
 

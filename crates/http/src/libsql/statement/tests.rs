@@ -4,6 +4,7 @@ use super::{BeginMode, Counts, StatementClass, classify, parameters, split};
 
 #[test]
 fn a_text_is_split_at_the_ends_of_statements() {
+    let split = |text| split(text).collect::<Vec<_>>();
     assert_eq!(
         split(" ;; SELECT ';' ; -- ;\n INSERT INTO t VALUES(1);"),
         ["SELECT ';'", "INSERT INTO t VALUES(1)"]
@@ -11,7 +12,8 @@ fn a_text_is_split_at_the_ends_of_statements() {
     assert_eq!(split("SELECT 1"), ["SELECT 1"]);
     assert_eq!(split(" /* nothing */ ; "), [""; 0]);
     let trigger = "create temp trigger a after insert on t begin update t set b=1; select 2; end";
-    assert_eq!(split(&format!("{trigger}; SELECT 3;")), [trigger, "SELECT 3"]);
+    let text = format!("{trigger}; SELECT 3;");
+    assert_eq!(split(&text), [trigger, "SELECT 3"]);
 }
 
 #[test]
@@ -55,5 +57,6 @@ fn statements_are_known_by_their_words() {
 #[test]
 fn parameters_have_their_names() {
     let text = "SELECT ?, :a, @b, $c, ':d', :a, ? AS x, ?5";
-    assert_eq!(parameters(text), ["", ":a", "@b", "$c", "", "?5"]);
+    assert_eq!(parameters(&"?,".repeat(40_000)), None);
+    assert_eq!(parameters(text).unwrap(), ["", ":a", "@b", "$c", "", "?5"]);
 }

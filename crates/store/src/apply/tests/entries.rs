@@ -262,3 +262,21 @@ fn the_clock_does_not_go_back_behind_a_vacuum() {
     assert_eq!(it.applier().applied().clock_us, later);
     assert_eq!(it.ask("SELECT unixepoch('subsec') >= 1700000000.5"), "Integer(1)");
 }
+
+#[test]
+fn long_replies_are_handed_out_before_further_entries_are_applied() {
+    let mut it = Fixture::new();
+    it.execute("CREATE TABLE t(a)");
+    let long = |index| {
+        entry(
+            index,
+            execute(&["INSERT INTO t VALUES(1) RETURNING zeroblob(10000000)"]),
+        )
+    };
+    let batch: Vec<_> = (2..=6).map(long).collect();
+    let mut replies = Vec::new();
+    it.applier().apply_some(&batch, &mut replies).unwrap();
+    assert_eq!(replies.len(), 2);
+    assert_eq!(it.applier().applied().position.map(|at| at.index), Some(3));
+    assert_eq!(it.applier().apply(&batch[2..]).unwrap().len(), 3);
+}

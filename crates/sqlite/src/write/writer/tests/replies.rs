@@ -329,3 +329,48 @@ fn a_condition_on_changed_rows_undoes_the_whole_request() {
     assert!(reply.contains("instead of at least 1:"), "{reply}");
     assert_eq!(code, "condition_failed");
 }
+
+#[test]
+fn names_of_columns_count_among_the_bytes_of_a_reply() {
+    let mut fixture = Fixture::limited(crate::Limits {
+        reply_bytes_max: 10_000,
+        ..crate::Limits::default()
+    });
+    fixture.execute(&format!("CREATE TABLE t({})", "c".repeat(4000)));
+    let reply = fixture.apply(&write(
+        Kind::Request,
+        false,
+        &["INSERT INTO t VALUES(1) RETURNING *"; 3],
+    ));
+    let shown = show(&reply);
+    assert_eq!(shown.matches("more than a reply may hold").count(), 1, "{shown}");
+    assert!(
+        fixture
+            .request("SELECT 'rows: ' || count(*) FROM t")
+            .contains("rows: 2")
+    );
+}
+
+#[test]
+fn long_errors_are_cut_to_their_share_of_a_reply() {
+    let mut fixture = Fixture::new();
+    fixture.execute(&format!("CREATE TABLE t({} NOT NULL)", "é".repeat(50_000)));
+    for (count, bytes_max) in [(1, 16 * 1024), (4096, 4096)] {
+        let reply = fixture.apply(&write(Kind::Execute, false, &vec!["INSERT INTO t VALUES(NULL)"; count]));
+        assert_eq!(reply.outcomes.len(), count);
+        for outcome in reply.outcomes {
+            let Some(command::request::OutcomeKind::Error(message)) = outcome.kind else {
+                panic!("no error")
+            };
+            assert!(
+                message.starts_with("NOT NULL constraint failed: t.é") && message.ends_with("é..."),
+                "{message}"
+            );
+            assert!(
+                (bytes_max..=bytes_max + 3).contains(&message.len()),
+                "{}",
+                message.len()
+            );
+        }
+    }
+}
