@@ -262,8 +262,8 @@ fn man() -> String {
          .br\n.B quorlite rolling\\-restart\n[\\fIOPTIONS\\fR]\n\
          .br\n.B quorlite run\n[\\fIOPTIONS\\fR] \\-\\- \\fICOMMAND\\fR\n\
          .br\n.B quorlite settings\n[\\fIOPTIONS\\fR] [set \\fINAME\\fR=\\fIVALUE\\fR]\n\
-         .SH DESCRIPTION\nRuns SQL and dot commands against a node. In a terminal a statement ends with a semicolon; \
-         of piped input each line is one.\n.SH OPTIONS\n",
+         .SH DESCRIPTION\nRuns SQL and dot commands against a node. A statement ends with a semicolon. \
+         A script stops at its first error and exits with 1.\n.SH OPTIONS\n",
         env!("CARGO_PKG_VERSION")
     );
     for flag in FLAGS {

@@ -147,19 +147,9 @@ pub fn goes_on(text: &str, next: &str) -> bool {
     }
 }
 
-/// Returns a short text that can stand for `text`, which goes on, in the next call of [`goes_on`]. Statements may have
-/// as many lines as a table has rows, and to split all of them again for each line would take too long.
-pub fn stub(text: &str) -> String {
-    let (statements, _) = split(text);
-    let last = statements.last().copied().unwrap_or_default();
-    let start = if is_trigger(&words(last).take(3).collect::<Vec<_>>()) {
-        "CREATE TRIGGER"
-    } else {
-        "(("
-    };
-    let is_open = |token: &Token| token.kind == Kind::Comment { is_open: true };
-    let end = tokens(text).filter(|token| is_word(token) || is_open(token)).last();
-    format!("{start} {}\n", end.map_or("", |token| token.text(text)))
+/// Returns whether `text` contains only whitespace and comments.
+pub fn is_blank(text: &str) -> bool {
+    words(text).next().is_none()
 }
 
 fn is_word(token: &Token) -> bool {
@@ -296,6 +286,11 @@ pub fn opens_schema(statement: &str) -> bool {
     let mut words = words(statement);
     let mut next_is = |word: &str| words.next().is_some_and(|found| found.eq_ignore_ascii_case(word));
     next_is("PRAGMA") && next_is("writable_schema")
+}
+
+/// Returns whether `statement` is a write whose effect can depend on a PRAGMA that [`switch`] recognizes.
+pub fn depends_on_pragmas(statement: &str) -> bool {
+    !only_reads(statement) && !begins_with(statement, &["PRAGMA", "VACUUM"])
 }
 
 /// Returns whether `statement` changes tables or columns.

@@ -327,11 +327,11 @@ fn stepdown(session: &mut Session, argument: &str) -> Result<(), Failure> {
     done(session, "Another node leads now.")
 }
 
-/// Prints that something was done, but not for piped scripts: rqlite prints nothing there.
+/// Prints that something was done, but not in line mode: rqlite prints nothing there.
 fn done(session: &Session, text: &str) -> Result<(), Failure> {
     match session.source {
-        Source::Keys | Source::Options => session.say(text),
-        Source::Pipe => Ok(()),
+        Source::Keys | Source::Script => session.say(text),
+        Source::Lines => Ok(()),
     }
 }
 

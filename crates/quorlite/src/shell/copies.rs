@@ -12,7 +12,7 @@ use crate::client::{Answer, Failure, Limit, Request};
 use crate::output::{Mode, Render, file_renderer};
 use crate::results::{self, Cell, Element, Sink};
 use crate::shell::commands::{file, replace, required, word};
-use crate::shell::input::{self, Lines};
+use crate::shell::script::{self, LineReader};
 use crate::shell::statement::body;
 use crate::shell::{Session, Source, transaction};
 use crate::sql;
@@ -151,7 +151,7 @@ fn inspect(path: &Path) -> Result<(bool, u64), Failure> {
     Ok((head == MAGIC, length))
 }
 
-/// Runs a file of SQL. In a piped script each of its lines is a statement. Otherwise a statement ends with a semicolon.
+/// Runs a script file.
 pub fn read(session: &mut Session, argument: &str) -> Result<(), Failure> {
     if session.is_reading {
         return Err(Failure::Usage(
@@ -159,9 +159,9 @@ pub fn read(session: &mut Session, argument: &str) -> Result<(), Failure> {
         ));
     }
     let path = file(argument, "an input file to read from")?;
-    let lines = Lines::new(File::open(&path).map_err(Failure::file(&path))?, &path);
+    let lines = LineReader::new(File::open(&path).map_err(Failure::file(&path))?, &path);
     session.is_reading = true;
-    let outcome = input::run_file(session, lines);
+    let outcome = script::run(session, lines);
     session.is_reading = false;
     if session.source == Source::Keys {
         transaction::end(session);

@@ -1,22 +1,15 @@
-//! Reads statements and dot commands: from a terminal, or from a pipe or file.
+//! Reads statements and dot commands from a terminal. A statement ends with a semicolon.
 //!
-//! * In a terminal, [`run_editor`] has a line editor with history, colours and completion. A statement ends with a
-//!   semicolon.
-//! * In a pipe, [`run_plain`] takes each line as one statement or command.
-//! * [`run_file`] runs the SQL of a file for `.read`.
+//! [`run_editor`] provides a line editor with history, colors and completion. [`run_plain`] is the fallback for
+//! terminals that cannot move the cursor.
 
 use std::borrow::Cow;
 use std::cell::RefCell;
-use std::collections::VecDeque;
-use std::fs::File;
-use std::io::{self, BufRead as _, BufReader, IsTerminal as _, Write as _};
-use std::os::fd::AsFd as _;
+use std::io;
 use std::path::PathBuf;
 use std::rc::Rc;
 use std::time::{Duration, Instant};
 
-use rustix::event::{PollFd, PollFlags, Timespec, poll};
-use rustix::io::retry_on_intr;
 use rustyline::completion::{Completer, FilenameCompleter, Pair};
 use rustyline::config::{CompletionType, Config};
 use rustyline::error::ReadlineError;
@@ -29,8 +22,9 @@ use rustyline::{Context, Editor, Helper};
 use crate::client::{Client, Failure, Limit};
 use crate::output::table::{CYAN, GREY, colour};
 use crate::shell::commands::{self, COMMANDS, Command};
+use crate::shell::script::LineReader;
 use crate::shell::statement::rows;
-use crate::shell::{Session, Source, transaction};
+use crate::shell::{Session, say};
 use crate::sql::{self, FUNCTIONS, KEYWORDS, Kind, Token, is_keyword, tokens};
 
 #[cfg(test)]
@@ -38,7 +32,6 @@ mod tests {
     mod complete;
     mod entry;
     mod history;
-    mod plain;
 }
 
 /// Entries that one session remembers.
@@ -402,268 +395,24 @@ impl Entry {
     }
 }
 
-/// Time for which a line without a semicolon waits for the next one. A pipe may bring a text in pieces. But a program
-/// that waits for each answer before it writes more must get it.
-const PATIENCE: Timespec = Timespec {
-    tv_sec: 0,
-    tv_nsec: 50_000_000,
-};
-
-/// Runs the lines of a pipe, each as one statement or command, or those of a terminal that cannot edit.
-///
-/// A piped line that the next one visibly continues is not run: `DELETE FROM pet`, with its `WHERE` in the line below,
-/// would delete everything. Prompts are printed as rqlite does it: also into a pipe or file.
+/// Runs the lines that are typed in a terminal without line editing.
 ///
 /// # Errors
 ///
 /// Stdin cannot be read, or stdout is closed.
 pub fn run_plain(session: &mut Session) -> Result<(), Failure> {
-    let stdin = io::stdin();
-    let file = stdin.as_fd().try_clone_to_owned().map_err(Failure::file("stdin"))?;
-    let mut lines = Lines::new(file.into(), "stdin");
-    if stdin.is_terminal() {
-        typed(session, &mut lines)?;
-    } else {
-        piped(session, &mut lines)?;
-    }
-    session.say("bye~")
-}
-
-fn typed(session: &mut Session, lines: &mut Lines) -> Result<(), Failure> {
+    let mut reader = LineReader::stdin()?;
     let mut entry = Entry::default();
     while !session.is_over {
-        show(&entry.prompt(&name(session)))?;
-        let Some(line) = lines.next()? else { break };
+        say(&entry.prompt(&name(session)))?;
+        let Some(line) = reader.next_line()? else { break };
         match entry.add(&line) {
             Ok(Some(text)) => session.run(&text),
             Ok(None) => {}
             Err(advice) => session.say(advice)?,
         }
     }
-    Ok(())
-}
-
-fn piped(session: &mut Session, lines: &mut Lines) -> Result<(), Failure> {
-    let has_prompt = !io::stdout().is_terminal();
-    while !session.is_over {
-        if has_prompt {
-            show(&format!("{}> ", session.client.host()))?;
-        }
-        let Some(line) = lines.next()? else { break };
-        let is_command = !lines.is_within() && commands::find(line.trim()).is_some();
-        if is_command {
-            session.run(&line);
-        } else if let Err(failure) = run_line(session, lines, &line) {
-            session.complain(&failure);
-        }
-    }
-    if let Err(failure) = session.sql(&lines.rest()) {
-        session.complain(&failure);
-    }
-    transaction::end(session);
-    Ok(())
-}
-
-/// Runs the lines of a file for `.read`: SQL, and dot commands between the statements.
-///
-/// # Errors
-///
-/// The file cannot be read, stdout is closed, or Ctrl-C was pressed. Other errors do not stop the rest of the file.
-pub fn run_file(session: &mut Session, mut lines: Lines) -> Result<(), Failure> {
-    while let Some(line) = lines.next()? {
-        let is_blank = line.trim().is_empty() || line.trim_start().starts_with("--");
-        if !lines.is_within() && line.starts_with(['.', '\\']) {
-            session.run(&line);
-        } else if !is_blank || lines.is_within() {
-            run_line(session, &mut lines, &line)?;
-        }
-    }
-    session.sql(&lines.rest())
-}
-
-/// Runs the statement that `line` completes, if it completes one.
-fn run_line(session: &mut Session, lines: &mut Lines, line: &str) -> Result<(), Failure> {
-    let has_semicolons = session.source != Source::Pipe || session.transaction.has_semicolons();
-    let text = lines.complete(line, has_semicolons);
-    if !lines.is_within() {
-        transaction::skip(session, &std::mem::take(&mut lines.skipped));
-    }
-    match text.and_then(|text| session.sql(&text.unwrap_or_default())) {
-        Err(failure @ (Failure::Interrupted | Failure::Output(_))) => Err(failure),
-        Err(failure) => {
-            session.complain(&failure);
-            Ok(())
-        }
-        Ok(()) => Ok(()),
-    }
-}
-
-fn show(prompt: &str) -> Result<(), Failure> {
-    let mut out = io::stdout();
-    out.write_all(prompt.as_bytes())
-        .and_then(|()| out.flush())
-        .map_err(Failure::Output)
-}
-
-/// Returns the error for the first line of a longer statement, which does not run.
-fn unfinished() -> Failure {
-    Failure::Usage(
-        "not run: the statement goes on in the next line, but here each line is one statement. Write it in one line, \
-         or run the file with quorlite -e '.read FILE'"
-            .to_owned(),
-    )
-}
-
-/// The role of a line in a script.
-#[derive(Debug, Clone, Copy, PartialEq, Eq)]
-enum Verdict {
-    /// A statement.
-    Whole,
-    /// The first line of a statement that goes on.
-    Start,
-    /// A further line of it.
-    Rest,
-}
-
-/// The lines of a script. Reads ahead to find out whether a line completes its statement.
-pub struct Lines {
-    input: BufReader<File>,
-    path: PathBuf,
-    ahead: VecDeque<String>,
-    /// The [`sql::stub`] of a statement that goes on.
-    started: String,
-    /// The lines so far of that statement, which does not run.
-    skipped: String,
-    /// The lines so far of a statement that a semicolon will end.
-    statement: String,
-    /// Whether the first line was read.
-    has_begun: bool,
-}
-
-impl Lines {
-    /// Creates a reader of the lines of `file`, which errors call `path`.
-    pub fn new(file: File, path: impl Into<PathBuf>) -> Lines {
-        Lines {
-            input: BufReader::new(file),
-            path: path.into(),
-            ahead: VecDeque::new(),
-            started: String::new(),
-            skipped: String::new(),
-            statement: String::new(),
-            has_begun: false,
-        }
-    }
-
-    /// Returns the next line without its end, and `None` after the last.
-    ///
-    /// # Errors
-    ///
-    /// The file cannot be read.
-    fn next(&mut self) -> Result<Option<String>, Failure> {
-        match self.ahead.pop_front() {
-            Some(line) => Ok(Some(line)),
-            None => self.read(),
-        }
-    }
-
-    /// Returns whether the last line belongs to a statement that goes on.
-    fn is_within(&self) -> bool {
-        !self.started.is_empty() || !self.statement.is_empty()
-    }
-
-    /// Returns the statement that `line` completes, which [`Lines::next`] returned last. A statement ends with a
-    /// semicolon, or else with its line.
-    ///
-    /// # Errors
-    ///
-    /// The line is half a statement, or the file cannot be read.
-    fn complete(&mut self, line: &str, has_semicolons: bool) -> Result<Option<String>, Failure> {
-        if has_semicolons || !self.statement.is_empty() {
-            self.statement.push_str(line);
-            // To split the text anew for each line of a long INSERT would take too long.
-            if line.contains(';') && sql::split(&self.statement).1 {
-                return Ok(Some(self.rest()));
-            }
-            self.statement.push('\n');
-            return Ok(None);
-        }
-        let verdict = self.judge(line)?;
-        if verdict != Verdict::Whole {
-            self.skipped.extend([line, "\n"]);
-        }
-        match verdict {
-            Verdict::Whole => Ok(Some(line.to_owned())),
-            Verdict::Start => Err(unfinished()),
-            Verdict::Rest => Ok(None),
-        }
-    }
-
-    /// Takes the lines of a statement that lacks its semicolon.
-    fn rest(&mut self) -> String {
-        std::mem::take(&mut self.statement)
-    }
-
-    /// Decides the role of `line`, which [`Lines::next`] returned last.
-    ///
-    /// # Errors
-    ///
-    /// The file cannot be read.
-    fn judge(&mut self, line: &str) -> Result<Verdict, Failure> {
-        let is_rest = !self.started.is_empty();
-        let mut text = std::mem::take(&mut self.started);
-        text.push_str(line);
-        let goes_on = !sql::split(&text).1 && self.peek()?.is_some_and(|next| sql::goes_on(&text, next));
-        if goes_on {
-            self.started = sql::stub(&text);
-        }
-        Ok(match (is_rest, goes_on) {
-            (true, _) => Verdict::Rest,
-            (false, true) => Verdict::Start,
-            (false, false) => Verdict::Whole,
-        })
-    }
-
-    /// Returns the next line that is neither blank nor a comment, if it comes in time.
-    fn peek(&mut self) -> Result<Option<&str>, Failure> {
-        let says_something = |line: &String| !line.trim().is_empty() && !line.trim_start().starts_with("--");
-        while !self.ahead.iter().any(says_something) && self.is_ready()? {
-            match self.read()? {
-                Some(line) => self.ahead.push_back(line),
-                None => break,
-            }
-        }
-        Ok(self.ahead.iter().find(|line| says_something(line)).map(String::as_str))
-    }
-
-    fn is_ready(&self) -> Result<bool, Failure> {
-        if !self.input.buffer().is_empty() {
-            return Ok(true);
-        }
-        let mut files = [PollFd::new(self.input.get_ref(), PollFlags::IN)];
-        match retry_on_intr(|| poll(&mut files, Some(&PATIENCE))) {
-            Ok(count) => Ok(count > 0),
-            Err(error) => Err(Failure::file(&self.path)(error.into())),
-        }
-    }
-
-    fn read(&mut self) -> Result<Option<String>, Failure> {
-        let mut line = Vec::new();
-        let count = self.input.read_until(b'\n', &mut line);
-        if count.map_err(Failure::file(&self.path))? == 0 {
-            return Ok(None);
-        }
-        if line.last() == Some(&b'\n') {
-            line.pop();
-        }
-        let line = String::from_utf8_lossy(&line);
-        // Windows begins texts with this mark, which SQLite skips.
-        let mark = if std::mem::replace(&mut self.has_begun, true) {
-            ""
-        } else {
-            "\u{feff}"
-        };
-        Ok(Some(line.strip_prefix(mark).unwrap_or(&line).to_owned()))
-    }
+    session.say("bye~")
 }
 
 /// Time after which the names of tables are fetched again: other clients may create some.

@@ -5,14 +5,14 @@
 //!                                                          └─ SQL ────► transaction ──► statement ──► output
 //! ```
 //!
-//! Input and output of pipes follow rqlite exactly, since scripts match the texts: there one line is one statement. In
-//! a terminal a statement ends with a semicolon, and results are formatted for people.
+//! In a terminal, results are formatted for people. Scripts are described in [`script`].
 
 pub mod commands;
 mod copies;
 mod doctor;
 mod import;
 mod input;
+mod script;
 mod statement;
 mod transaction;
 
@@ -32,6 +32,7 @@ use crate::output::table::{RED, colour};
 use crate::output::{MODES, Mode, Pager, Screen};
 use crate::results::{Cell, Element};
 use crate::shell::input::Schema;
+use crate::shell::script::{LineReader, Location};
 use crate::shell::statement::{RequestOutcome, StatementBatch};
 use crate::shell::transaction::Transaction;
 use crate::{Error, sql};
@@ -74,56 +75,62 @@ pub fn main(name: Name, words: &[String]) -> ExitCode {
 }
 
 fn run(name: Name, options: Options) -> ExitCode {
-    let has_statements = !options.statements.is_empty();
-    let is_strict = options.is_strict || has_statements;
-    let outcome = start(name, Options { is_strict, ..options });
-    let has_failed = outcome.unwrap_or_else(|failure| {
-        let text = format!("ERR! {failure}\n");
-        let _ = if has_statements {
-            io::stderr().write_all(text.as_bytes())
-        } else {
-            io::stdout().write_all(text.as_bytes())
-        };
-        is_strict
-    });
-    exit_code(has_failed)
+    let source = match (options.statements.is_empty(), io::stdin().is_terminal(), name) {
+        (true, true, _) => Source::Keys,
+        (true, false, Name::Rqlite) => Source::Lines,
+        _ => Source::Script,
+    };
+    match start(name, source, options) {
+        Ok(has_failed) => exit_code(has_failed),
+        // rqlite's shell prints errors to stdout and exits with 0.
+        Err(failure) if name == Name::Rqlite && source != Source::Script => {
+            let _ = writeln!(io::stdout(), "ERR! {failure}");
+            ExitCode::SUCCESS
+        }
+        Err(failure) => {
+            let _ = writeln!(io::stderr(), "ERR! {failure}");
+            ExitCode::FAILURE
+        }
+    }
 }
 
-/// Runs the statements of the command line, or else the input. Returns whether the exit code reports a failure.
-fn start(name: Name, options: Options) -> Result<bool, Failure> {
+/// Runs the statements of the command line, or else standard input. Returns whether to exit with 1.
+fn start(name: Name, source: Source, options: Options) -> Result<bool, Failure> {
     let client = Rc::new(Client::new(options.target, options.client)?);
-    let is_terminal = io::stdout().is_terminal();
-    if !options.statements.is_empty() {
-        let mut session = Session::new(client, name, options.mode, is_terminal, Source::Options);
-        for text in &options.statements {
-            session.run(text);
-            if session.has_failed() {
-                break;
-            }
-        }
-        transaction::end(&mut session);
-        return Ok(session.has_failed());
-    }
-    let is_interactive = is_terminal && io::stdin().is_terminal() && input::can_edit();
-    greet(&client, name, is_interactive)?;
-    let source = if io::stdin().is_terminal() {
-        Source::Keys
-    } else {
-        Source::Pipe
-    };
-    if source == Source::Keys {
-        client.learn();
+    let has_statements = !options.statements.is_empty();
+    let is_interactive =
+        io::stdout().is_terminal() && (has_statements || (source == Source::Keys && input::can_edit()));
+    if source != Source::Script {
+        greet(&client, name, is_interactive)?;
     }
     let mut session = Session::new(client, name, options.mode, is_interactive, source);
-    if is_interactive {
-        input::run_editor(&mut session)?;
-    } else {
-        input::run_plain(&mut session)?;
+    session.continues_on_error = options.continues_on_error || source == Source::Lines;
+    if source == Source::Keys {
+        session.client.learn();
+        match is_interactive {
+            true => input::run_editor(&mut session)?,
+            false => input::run_plain(&mut session)?,
+        }
+        transaction::abandon(&mut session);
+        return Ok(false);
     }
-    transaction::abandon(&mut session);
-    // Scripts for rqlite expect 0 after an error. But a lost transaction is always reported.
-    let has_lost = source == Source::Pipe && session.transaction.has_failed();
-    Ok(has_lost || (options.is_strict && session.has_failed()))
+    for text in &options.statements {
+        if !session.must_stop(0) {
+            session.run(text);
+        }
+    }
+    if !has_statements && let Err(failure) = script::run(&mut session, LineReader::stdin()?) {
+        // The rest of the script did not run, even if the cause is only a closed stdout.
+        session.is_aborted = true;
+        session.complain(&failure);
+    }
+    transaction::end(&mut session);
+    if source == Source::Lines {
+        session.say("bye~")?;
+        // Scripts written for rqlite expect 0 after an error, but statements that did not run are always reported.
+        return Ok(session.is_aborted || session.transaction.has_failed());
+    }
+    Ok(session.is_aborted || session.error_count > 0)
 }
 
 fn greet(client: &Client, name: Name, is_interactive: bool) -> Result<(), Failure> {
@@ -141,7 +148,10 @@ fn greet(client: &Client, name: Name, is_interactive: bool) -> Result<(), Failur
 }
 
 fn say(text: &str) -> Result<(), Failure> {
-    io::stdout().write_all(text.as_bytes()).map_err(Failure::Output)
+    let mut out = io::stdout();
+    out.write_all(text.as_bytes())
+        .and_then(|()| out.flush())
+        .map_err(Failure::Output)
 }
 
 fn version() -> String {
@@ -192,10 +202,10 @@ pub const FLAGS: &[Flag] = &[
     flag("csv", None, None, "the same as --mode csv"),
     flag("json", None, None, "the same as --mode json"),
     flag(
-        "strict",
+        "continue-on-error",
         None,
         None,
-        "exit code 1 if anything failed, for piped input too",
+        "continue a script after an error; the exit code is still 1",
     ),
 ];
 
@@ -205,8 +215,8 @@ struct Options {
     is_help: bool,
     /// Show the version and end.
     is_version: bool,
-    /// Errors count for the exit code.
-    is_strict: bool,
+    /// Scripts continue after an error.
+    continues_on_error: bool,
     /// Addresses of the nodes.
     target: Target,
     /// Settings of the client.
@@ -234,7 +244,7 @@ impl Options {
         Ok(Options {
             is_help: arguments.is_set("help"),
             is_version: arguments.is_set("version"),
-            is_strict: arguments.is_set("strict"),
+            continues_on_error: arguments.is_set("continue-on-error"),
             target: target(&arguments, environment)?,
             client: settings(&arguments)?,
             mode: mode(&arguments)?,
@@ -299,10 +309,10 @@ enum Output {
 pub enum Source {
     /// A user who types them.
     Keys,
-    /// A pipe or a file: one line is one statement, and the texts are rqlite's.
-    Pipe,
-    /// The option `-e`: only results are printed.
-    Options,
+    /// Piped input in rqlite's line mode: each line is one statement, and the output matches rqlite's.
+    Lines,
+    /// Piped input or `-e`: results go to stdout, and errors to stderr.
+    Script,
 }
 
 /// A run of the shell: runs each line, and stores the state between lines.
@@ -334,7 +344,13 @@ pub struct Session {
     /// Long results go through a pager.
     pub is_paged: bool,
     output: Output,
-    has_failed: bool,
+    /// The position of the current statement, if it comes from a script.
+    location: Option<Location>,
+    /// Scripts continue after an error.
+    continues_on_error: bool,
+    /// The script was stopped regardless of `continues_on_error`.
+    is_aborted: bool,
+    error_count: usize,
 }
 
 impl Session {
@@ -363,7 +379,10 @@ impl Session {
             is_over: false,
             is_paged: true,
             output: Output::Stdout,
-            has_failed: false,
+            location: None,
+            continues_on_error: false,
+            is_aborted: false,
+            error_count: 0,
         }
     }
 
@@ -379,7 +398,7 @@ impl Session {
         if self.source == Source::Keys {
             self.client.learn();
         }
-        let is_piped = self.source == Source::Pipe;
+        let is_piped = self.source == Source::Lines;
         let line = if is_piped {
             text
         } else {
@@ -456,14 +475,14 @@ impl Session {
         parameters
     }
 
-    /// Returns whether any line failed.
-    pub fn has_failed(&self) -> bool {
-        self.has_failed
+    /// Returns whether a script must stop. `errors_before` is the error count at its start.
+    fn must_stop(&self, errors_before: usize) -> bool {
+        self.is_over || self.is_aborted || (self.error_count > errors_before && !self.continues_on_error)
     }
 
     /// Records that a line failed, after its error was printed.
     pub fn fail(&mut self) {
-        self.has_failed = true;
+        self.error_count += 1;
     }
 
     /// Prints a message to stdout, even if results go to a file.
@@ -475,13 +494,17 @@ impl Session {
         writeln!(io::stdout(), "{text}").map_err(Failure::Output)
     }
 
-    /// Prints an error message. With `-e` it goes to stderr, since a program may read the output.
+    /// Prints an error message with its position in the script. Scripts use stderr, since a program may read stdout.
     ///
     /// # Errors
     ///
-    /// Stdout is closed.
+    /// The output is closed.
     pub fn say_error(&self, text: &str) -> Result<(), Failure> {
-        if self.source == Source::Options {
+        let text = match &self.location {
+            Some(location) => &format!("{location}: {text}"),
+            None => text,
+        };
+        if self.source == Source::Script {
             return writeln!(io::stderr(), "{text}").map_err(Failure::Output);
         }
         self.say(text)
@@ -567,7 +590,7 @@ impl Session {
             self.is_over = !self.is_interactive;
             return;
         }
-        self.has_failed = true;
+        self.error_count += 1;
         self.transaction.fail(&failure.to_string());
         let mark = if self.is_interactive {
             colour("ERR!", RED)

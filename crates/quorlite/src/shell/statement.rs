@@ -10,6 +10,7 @@ use crate::client::{Client, Failure, Limit, Request, Upload};
 use crate::output::table::{RED, colour};
 use crate::output::{Mode, Render, Screen, file_renderer};
 use crate::results::{self, Cell, Element, Sink};
+use crate::shell::script::Location;
 use crate::shell::{Session, Source};
 use crate::sql::{self, FUNCTIONS, Fault, KEYWORDS, is_keyword};
 
@@ -32,6 +33,8 @@ pub struct StatementBatch<'t> {
     pub texts: &'t [&'t str],
     /// Number of texts at the beginning whose results are not shown: the user did not enter them here.
     pub hidden: usize,
+    /// The script positions of the texts after the hidden ones. Empty if all are at the current position.
+    pub locations: &'t [Option<Location>],
     /// The longest wait. With [`Limit::None`] the server may take ten minutes, in place of 30 seconds.
     pub limit: Limit,
 }
@@ -42,6 +45,7 @@ impl<'t> StatementBatch<'t> {
         StatementBatch {
             texts,
             hidden: 0,
+            locations: &[],
             limit: Limit::Usual,
         }
     }
@@ -92,20 +96,27 @@ pub fn run(session: &mut Session, path: &str, batch: &StatementBatch<'_>) -> Res
         session.fail();
     }
     for (at, error) in &errors {
+        if let Some(location) = at.checked_sub(batch.hidden).and_then(|at| batch.locations.get(at)) {
+            session.location.clone_from(location);
+        }
         if screen.is_some() {
             show_error(session, texts.get(*at).copied().unwrap_or_default(), error)?;
-        } else if source == Source::Options {
+        } else if source == Source::Script {
             session.say_error(&format!("Error: {error}"))?;
         }
     }
     for (at, warning) in &warnings {
         let is_repeated = texts.get(*at).is_some_and(|text| sql::switch(text).is_some());
-        let note = if is_repeated {
-            " (this shell repeats it for each BEGIN … COMMIT)"
-        } else {
-            ""
-        };
-        session.say_error(&format!("Warning: {warning}{note}"))?;
+        match source {
+            // The warning is that the PRAGMA does not outlast its request, but in a script the shell repeats it.
+            Source::Script if is_repeated && session.location.is_some() => {}
+            _ if is_repeated => {
+                session.say_error(&format!(
+                    "Warning: {warning} (this shell repeats it for each BEGIN … COMMIT)"
+                ))?;
+            }
+            _ => session.say_error(&format!("Warning: {warning}"))?,
+        }
     }
     match outcome? {
         0 => Err(Failure::Request("the server answered no result".to_owned())),
@@ -200,7 +211,7 @@ impl Sink for Printer<'_> {
         self.tell_counts()?;
         let renderer = match (&self.mode, self.source) {
             // Such output becomes a file, which `.import` must read. Scripts that pipe know rqlite's form.
-            (Mode::Csv | Mode::Tsv, Source::Options | Source::Keys) => file_renderer(&self.mode),
+            (Mode::Csv | Mode::Tsv, Source::Script | Source::Keys) => file_renderer(&self.mode),
             (mode, _) => mode.renderer(self.screen),
         };
         let renderer = self.renderer.insert(renderer);
@@ -220,7 +231,7 @@ impl Sink for Printer<'_> {
             renderer.end(&mut self.out)?;
         }
         if let Some(error) = element.error {
-            if self.screen.is_none() && self.source != Source::Options {
+            if self.screen.is_none() && self.source != Source::Script {
                 writeln!(self.out, "Error: {error}")?;
             }
             self.errors.push((self.elements - 1, error));

@@ -17,7 +17,8 @@ use std::collections::BTreeMap;
 use std::time::Duration;
 
 use crate::client::{Failure, Limit, Request, StatusCode, Upload};
-use crate::shell::statement::{REQUEST_BYTES_MAX, StatementBatch};
+use crate::shell::script::{self, Location};
+use crate::shell::statement::StatementBatch;
 use crate::shell::{Session, Source, copies};
 use crate::sql::{self, Control};
 
@@ -37,8 +38,14 @@ const COMMIT_PAUSE: Duration = Duration::from_millis(300);
 const LOST: &str =
     "not run: the transaction has failed, and nothing of it took effect: enter ROLLBACK, and begin again";
 const NESTED: &str = "cannot start a transaction within a transaction";
-const TOO_LARGE: &str = "a transaction of more than 100 MB is too large for one request. Put it into a file and load that with \
-                         .restore FILE";
+const TOO_LARGE: &str = "transaction is too large for a script; put it into a file and load it with .restore FILE";
+
+/// Maximum size of a script's transaction, which the shell keeps in memory until COMMIT.
+const TRANSACTION_BYTES_MAX: usize = 256 << 20;
+
+/// A transaction above either threshold may exceed the server's limits for one write, so it is sent to `/db/load`.
+const LOAD_THRESHOLD_BYTES: usize = 32 << 20;
+const LOAD_THRESHOLD_STATEMENTS: usize = 100_000;
 
 /// Size of a transaction above which the server may take longer than for a typed statement.
 const LARGE_BYTES: usize = 1_000_000;
@@ -51,7 +58,7 @@ const EXCERPT_CHARACTERS: usize = 100;
 pub struct Transaction {
     state: State,
     /// The last PRAGMA of each name that changes how statements work. The server applies them to their own request
-    /// only, so they are sent again with each transaction.
+    /// only, so they are sent again with each transaction and each write of a script.
     pragmas: BTreeMap<String, String>,
     has_failed: bool,
 }
@@ -81,6 +88,8 @@ struct ServerTransaction {
 #[derive(Debug, Default)]
 struct OpenTransaction {
     statements: Vec<String>,
+    /// The script position of each statement.
+    locations: Vec<Option<Location>>,
     bytes: usize,
     /// Names of the savepoints, each with the number of statements before it.
     savepoints: Vec<(String, usize)>,
@@ -187,7 +196,7 @@ impl OpenTransaction {
             }
             _ => {
                 self.bytes += statement.len();
-                if self.bytes as u64 > REQUEST_BYTES_MAX {
+                if self.bytes > TRANSACTION_BYTES_MAX {
                     return Err(Failure::Usage(TOO_LARGE.to_owned()));
                 }
                 self.statements.push(statement.to_owned());
@@ -219,10 +228,14 @@ pub fn run(session: &mut Session, text: &str) -> Result<(), Failure> {
     if is_typed || matches!(session.transaction.state, State::Open(_) | State::Lost) {
         return run_each_typed(session, &statements);
     }
+    let errors_before = session.error_count;
     for statement in statements {
+        if session.must_stop(errors_before) {
+            break;
+        }
         match step(session, statement, has_ended) {
             Err(failure @ (Failure::Interrupted | Failure::Output(_))) => return Err(failure),
-            Err(failure) => session.complain(&failure),
+            Err(failure) => script::report(session, &failure),
             Ok(()) => {}
         }
     }
@@ -232,10 +245,9 @@ pub fn run(session: &mut Session, text: &str) -> Result<(), Failure> {
 /// Runs statements that were typed or pasted together, up to the first that fails: a COMMIT behind it would commit the others.
 fn run_each_typed(session: &mut Session, statements: &[&str]) -> Result<(), Failure> {
     for (place, statement) in statements.iter().enumerate() {
-        let had_failed = std::mem::take(&mut session.has_failed);
+        let errors_before = session.error_count;
         let outcome = run_typed(session, statement);
-        let has_failed = outcome.is_err() || session.has_failed;
-        session.has_failed |= had_failed;
+        let has_failed = outcome.is_err() || session.error_count > errors_before;
         if has_failed && place + 1 < statements.len() {
             session.say_error("The statements behind the one that failed were not run.")?;
         }
@@ -438,16 +450,6 @@ pub fn abandon(session: &mut Session) {
     }
 }
 
-/// Takes note of lines of a script that are not run. If they begin a transaction, nothing runs until it ends.
-pub fn skip(session: &mut Session, text: &str) {
-    let begins = |statement: &&str| matches!(sql::control(statement), Some(Control::Begin | Control::InvalidBegin));
-    if matches!(session.transaction.state, State::None) && sql::split(text).0.last().is_some_and(begins) {
-        let mut open = OpenTransaction::default();
-        open.fail("its BEGIN takes several lines");
-        session.transaction.state = State::Collecting(open);
-    }
-}
-
 fn error_in(answer: &serde_json::Value) -> String {
     answer["error"]
         .as_str()
@@ -482,14 +484,10 @@ pub fn end(session: &mut Session) {
     let is_collecting = matches!(session.transaction.state, State::Collecting(_));
     if is_collecting && let State::Collecting(open) = std::mem::take(&mut session.transaction.state) {
         session.transaction.has_failed = true;
-        let advice = if open.has_semicolons {
-            " (after BEGIN; each statement ends with a semicolon)"
-        } else {
-            ""
-        };
-        session.complain(&Failure::Usage(format!(
-            "the input ends before COMMIT: nothing of the transaction was run{advice}"
-        )));
+        session.complain(&Failure::Usage(match open.error {
+            Some(error) => format!("nothing of the transaction was run: {error}"),
+            None => "the input ends before COMMIT: nothing of the transaction was run".to_owned(),
+        }));
     }
 }
 
@@ -510,20 +508,24 @@ fn is_whole(statements: &[&str]) -> bool {
 }
 
 fn run_at_once(session: &mut Session, text: &str, statements: &[&str]) -> Result<(), Failure> {
-    if statements.is_empty() && session.source != Source::Pipe {
+    if statements.is_empty() && session.source != Source::Lines {
         return Ok(());
     }
-    for statement in statements {
-        session.transaction.remember(statement);
-    }
     let is_transaction = statements.iter().any(|statement| sql::control(statement).is_some());
-    let pragmas: Vec<String> = match is_transaction {
+    // A script's `PRAGMA foreign_keys=OFF` must still apply to its DROP TABLE, which would otherwise cascade.
+    let is_script = session.source == Source::Script || session.location.is_some();
+    let needs_pragmas = is_script && statements.iter().any(|statement| sql::depends_on_pragmas(statement));
+    let pragmas: Vec<String> = match is_transaction || needs_pragmas {
         true => session.transaction.pragmas.values().cloned().collect(),
         false => Vec::new(),
     };
+    // Only after the copy above: a PRAGMA in `statements` must not affect the statements before it.
+    for statement in statements {
+        session.transaction.remember(statement);
+    }
     // One line of a script is one text, as from rqlite's shell, and has one result.
     let line = [text];
-    let entered: &[&str] = if session.source == Source::Pipe && !is_transaction {
+    let entered: &[&str] = if session.source == Source::Lines && !is_transaction {
         &line
     } else {
         statements
@@ -577,6 +579,7 @@ fn step(session: &mut Session, statement: &str, has_semicolons: bool) -> Result<
         },
         State::Collecting(mut open) => {
             let outcome = open.add(statement, control);
+            open.locations.resize(open.statements.len(), session.location.clone());
             session.transaction.state = State::Collecting(open);
             outcome
         }
@@ -596,7 +599,10 @@ fn send(session: &mut Session, open: &OpenTransaction) -> Result<(), Failure> {
     if open.statements.is_empty() {
         return Ok(());
     }
-    if open.statements.iter().any(|statement| sql::opens_schema(statement)) {
+    let is_large = open.bytes > LOAD_THRESHOLD_BYTES || open.statements.len() > LOAD_THRESHOLD_STATEMENTS;
+    // A load returns no rows, so it cannot replace a transaction that contains a query.
+    let is_bulk_load = is_large && !open.statements.iter().any(|statement| sql::only_reads(statement));
+    if is_bulk_load || open.statements.iter().any(|statement| sql::opens_schema(statement)) {
         return load(session, open);
     }
     let pragmas: Vec<String> = session.transaction.pragmas.values().cloned().collect();
@@ -604,6 +610,7 @@ fn send(session: &mut Session, open: &OpenTransaction) -> Result<(), Failure> {
     let batch = StatementBatch {
         texts: &texts,
         hidden: pragmas.len(),
+        locations: &open.locations,
         limit: if open.bytes > LARGE_BYTES {
             Limit::None
         } else {
@@ -629,13 +636,19 @@ fn send(session: &mut Session, open: &OpenTransaction) -> Result<(), Failure> {
     )))
 }
 
-/// Sends a dump with virtual tables to `/db/load`, which alone takes their rows of `sqlite_schema`. It returns no rows
-/// of queries.
+/// Sends a transaction to `/db/load`, which accepts any size and the `sqlite_schema` rows of virtual tables.
 fn load(session: &mut Session, open: &OpenTransaction) -> Result<(), Failure> {
-    let pragmas = session.transaction.pragmas.values();
-    let statements = pragmas.chain(&open.statements);
-    // A comment at the end of a statement would hide the semicolon in its line.
-    let text: String = statements.flat_map(|statement| [statement.as_str(), "\n;\n"]).collect();
+    let pragmas = session.transaction.pragmas.values().map(|pragma| (pragma, &None));
+    let (mut text, mut line) = (String::new(), 1);
+    for (statement, location) in pragmas.chain(open.statements.iter().zip(&open.locations)) {
+        // Keep each statement on its line in the script, because the server's errors include line numbers.
+        let padding = location
+            .as_ref()
+            .map_or(0, |location| location.line.saturating_sub(line));
+        // A trailing comment would hide a semicolon on the same line.
+        text.extend([&"\n".repeat(padding), statement, "\n;"]);
+        line += padding + statement.lines().count();
+    }
     let request = Request::post("db/load", Upload::sql(text)).within(Limit::None);
     match copies::load(session, &request)? {
         Ok(_) => session.say_error("The dump was loaded."),

@@ -2,7 +2,7 @@
 
 use std::process::{Command, Output};
 
-use crate::node::{Node, pipe};
+use crate::node::{Node, pipe, rqlite_command};
 
 fn quorlite(line: &str) -> Output {
     Command::new(env!("CARGO_BIN_EXE_quorlite"))
@@ -61,8 +61,13 @@ fn a_node_that_is_not_there_is_named() {
     assert_eq!(output.status.code(), Some(1));
     let text = String::from_utf8_lossy(&output.stderr).into_owned();
     assert!(text.contains(&port.to_string()) && text.contains("refused"), "{text}");
-    // As scripts know it: one line, and exit code 0.
-    let output = quorlite(&format!("-p {port}"));
+    let output = pipe(
+        Command::new(env!("CARGO_BIN_EXE_quorlite")).args(["-p", &port.to_string()]),
+        "SELECT 1;",
+    );
+    assert_eq!((output.status.code(), output.stdout.len()), (Some(1), 0));
+    // Scripts written for rqlite expect one line and exit code 0.
+    let output = pipe(rqlite_command().args(["-p", &port.to_string()]), "");
     let text = String::from_utf8_lossy(&output.stdout).into_owned();
     assert_eq!((output.status.code(), text.lines().count()), (Some(0), 1), "{text}");
     assert!(text.starts_with("ERR! ") && text.contains("refused"), "{text}");
@@ -80,13 +85,13 @@ fn the_next_host_takes_over() {
         "-a",
         &format!("127.0.0.1:{other},127.0.0.1:{}", node.port),
     ];
-    let mut shell = Command::new(env!("CARGO_BIN_EXE_quorlite"));
+    let mut shell = rqlite_command();
     let output = pipe(shell.args(words), ".ready\n");
     let said = String::from_utf8(output.stdout).unwrap();
     assert!(said.contains(&format!("127.0.0.1:{}> ready\n", node.port)), "{said}");
     assert!(String::from_utf8(output.stderr).unwrap().contains("[client] "));
     let words = ["-p", &one.to_string(), "-a", &format!("127.0.0.1:{other}")];
-    let output = pipe(Command::new(env!("CARGO_BIN_EXE_quorlite")).args(words), "");
+    let output = pipe(rqlite_command().args(words), "");
     assert_eq!(
         String::from_utf8(output.stdout).unwrap(),
         "ERR! no host available to perform the request\n"
@@ -156,10 +161,7 @@ fn dates_are_shown_as_they_are_stored_and_warnings_too() {
     node.execute(&format!(".export {file} visit"));
     assert_eq!(std::fs::read_to_string(&file).unwrap(), "day\n2026-03-01\n");
     // Scripts of rqlite's shell get its form.
-    let rqlite = node.path("rqlite");
-    std::os::unix::fs::symlink(env!("CARGO_BIN_EXE_quorlite"), &rqlite).unwrap();
-    let mut shell = Command::new(rqlite);
-    shell.args(["-p", &node.port.to_string(), "--csv", "-e", "SELECT day FROM visit"]);
+    let mut shell = node.rqlite_shell(&["--csv", "-e", "SELECT day FROM visit"]);
     assert_eq!(shell.output().unwrap().stdout, b"day\n2026-03-01T00:00:00Z\n");
     let output = node.shell(&["-e", "PRAGMA foreign_keys=ON"]).output().unwrap();
     let said = String::from_utf8(output.stderr).unwrap();

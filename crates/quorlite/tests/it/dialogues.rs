@@ -1,4 +1,4 @@
-//! The golden dialogues of `tests/dialogues/`: lines that are piped into the shell, and what it prints for each.
+//! The golden dialogues of `tests/dialogues/`: lines that are piped into the shell as `rqlite`, and what it prints for each.
 //!
 //! ```text
 //! # What this file covers.
@@ -77,7 +77,7 @@ fn check(node: &Node, path: &Path) -> Result<(), String> {
     let (port, folder) = (node.port.to_string(), node.path(""));
     let real = |text: &str| text.replace("{port}", &port).replace("{folder}", &folder);
     let input: String = script.iter().map(|line| real(&line.input) + "\n").collect();
-    let output = pipe(&mut node.shell(&[]), &input);
+    let output = pipe(&mut node.rqlite_shell(&[]), &input);
     assert_eq!(output.status.code(), Some(0), "piped input ends with 0");
     let said = String::from_utf8(output.stdout).unwrap();
     let prompt = format!("127.0.0.1:{port}> ");

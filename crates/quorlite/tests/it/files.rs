@@ -112,9 +112,9 @@ fn exit_codes_are_those_of_scripts() {
     let node = Node::start();
     assert_eq!(run(&node, "SELECT * FROM nothing").0, 1);
     assert_eq!(run(&node, "SELECT 1").0, 0);
-    let broken = "SELECT * FROM nothing\nSELECT 1\n";
-    assert_eq!(pipe(&mut node.shell(&[]), broken).status.code(), Some(0));
-    assert_eq!(pipe(&mut node.shell(&["--strict"]), broken).status.code(), Some(1));
+    let broken = "SELECT * FROM nothing;\nSELECT 1;\n";
+    assert_eq!(pipe(&mut node.shell(&[]), broken).status.code(), Some(1));
+    assert_eq!(pipe(&mut node.rqlite_shell(&[]), broken).status.code(), Some(0));
     let output = node
         .shell(&["--json", "-e", "SELECT 1 AS a; SELECT 2 AS b"])
         .output()
@@ -176,12 +176,4 @@ fn a_file_of_longer_statements_is_read_with_e() {
     let (code, said) = run(&node, &format!(".read {file}"));
     assert_eq!(code, 0, "{said}");
     assert_eq!(node.execute("SELECT nick FROM pet"), "nick\nmomo\n");
-    // Piped, each line is a statement: half of one is not run, there and in the files that it reads.
-    for input in [text.to_owned(), format!(".read {file}\n")] {
-        let output = pipe(&mut node.shell(&["--strict"]), &input);
-        assert_eq!(output.status.code(), Some(1));
-        let said = String::from_utf8(output.stdout).unwrap();
-        assert_eq!(said.matches("ERR! not run: the statement goes on").count(), 2, "{said}");
-    }
-    assert_eq!(node.execute("SELECT count(*) AS n FROM pet"), "n\n5\n");
 }

@@ -13,6 +13,7 @@ mod proxy;
 mod rolling_restart;
 mod rqbench;
 mod run;
+mod scripts;
 mod server;
 mod terminal;
 mod tls;

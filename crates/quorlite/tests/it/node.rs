@@ -2,6 +2,7 @@
 
 use std::io::{Read as _, Write as _};
 use std::net::{Ipv4Addr, SocketAddr, TcpStream};
+use std::os::unix::process::CommandExt as _;
 use std::path::{Path, PathBuf};
 use std::process::{Child, Command, Output, Stdio};
 use std::sync::Arc;
@@ -90,9 +91,17 @@ impl Node {
         path
     }
 
-    /// The shell, to be run against it.
+    /// Returns a command that runs the shell against this node.
     pub fn shell(&self, words: &[&str]) -> Command {
-        let mut command = Command::new(env!("CARGO_BIN_EXE_quorlite"));
+        self.connect(Command::new(env!("CARGO_BIN_EXE_quorlite")), words)
+    }
+
+    /// Like [`Node::shell`], but invoked as `rqlite`.
+    pub fn rqlite_shell(&self, words: &[&str]) -> Command {
+        self.connect(rqlite_command(), words)
+    }
+
+    fn connect(&self, mut command: Command, words: &[&str]) -> Command {
         command.args(["-p", &self.port.to_string()]).args(words);
         command.env("HOME", self.folder.path()).env_remove("RQLITE_HOST");
         command
@@ -227,14 +236,25 @@ fn free_address() -> SocketAddr {
     SocketAddr::from((Ipv4Addr::LOCALHOST, free_port()))
 }
 
+/// Returns a command that runs the shell under the name `rqlite`.
+pub fn rqlite_command() -> Command {
+    let mut command = Command::new(env!("CARGO_BIN_EXE_quorlite"));
+    command.arg0("rqlite");
+    command
+}
+
 /// Runs `command` with `input` in its pipe.
-pub fn pipe(command: &mut Command, input: &str) -> Output {
+pub fn pipe(command: &mut Command, input: impl AsRef<[u8]>) -> Output {
     let mut child = command
         .stdin(Stdio::piped())
         .stdout(Stdio::piped())
         .stderr(Stdio::piped())
         .spawn()
         .unwrap();
-    child.stdin.take().unwrap().write_all(input.as_bytes()).unwrap();
-    child.wait_with_output().unwrap()
+    let (mut stdin, input) = (child.stdin.take().unwrap(), input.as_ref());
+    std::thread::scope(|scope| {
+        // The shell may stop reading at an error, and its output must be drained while it reads.
+        scope.spawn(move || stdin.write_all(input));
+        child.wait_with_output().unwrap()
+    })
 }

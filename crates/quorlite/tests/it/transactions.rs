@@ -19,9 +19,9 @@ fn balances(node: &Node) -> String {
         .to_owned()
 }
 
-/// Pipes `script` into the shell. Returns the exit code and what it printed, without prompts.
+/// Pipes `script` into the shell in line mode. Returns the exit code and what it printed, without prompts.
 fn piped(node: &Node, script: &str) -> (i32, String) {
-    let output = pipe(&mut node.shell(&[]), script);
+    let output = pipe(&mut node.rqlite_shell(&[]), script);
     let text = String::from_utf8([output.stdout, output.stderr].concat()).unwrap();
     let text = text.replace(&format!("127.0.0.1:{}> ", node.port), "");
     (output.status.code().unwrap(), text)

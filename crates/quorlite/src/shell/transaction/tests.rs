@@ -31,8 +31,9 @@ fn savepoints_undo_what_follows_them() {
 #[test]
 fn what_is_too_large_is_refused_and_forgotten() {
     let mut open = OpenTransaction::default();
-    let statement = "x".repeat(60_000_000);
+    let statement = "x".repeat(1_000);
     add(&mut open, &[&statement]);
+    open.bytes = TRANSACTION_BYTES_MAX;
     let error = open.add(&statement, None).unwrap_err().to_string();
     assert!(error.contains(".restore FILE"), "{error}");
     open.fail(&error);

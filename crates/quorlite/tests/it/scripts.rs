@@ -1,0 +1,184 @@
+//! Scripts that are piped into the shell or run with `.read`.
+
+use std::fmt::Write as _;
+use std::process::Command;
+
+use crate::node::{Node, pipe};
+
+/// Output of `prisma migrate diff` for a table rebuild.
+const PRISMA_REBUILD: &str = r#"/*
+  Warnings:
+
+  - Added the required column `name` to the `User` table; existing rows get the default.
+
+*/
+-- RedefineTables
+PRAGMA defer_foreign_keys=ON;
+PRAGMA foreign_keys=OFF;
+CREATE TABLE "new_User" (
+    "id" INTEGER NOT NULL PRIMARY KEY AUTOINCREMENT,
+    "name" TEXT NOT NULL DEFAULT 'unknown'
+);
+INSERT INTO "new_User" ("id") SELECT "id" FROM "User";
+DROP TABLE "User";
+ALTER TABLE "new_User" RENAME TO "User";
+PRAGMA foreign_keys=ON;
+PRAGMA defer_foreign_keys=OFF;
+"#;
+
+/// Starts a node with foreign keys enabled, two users and a post that references one of them.
+fn node_with_users() -> Node {
+    let node = Node::start_with(&["-fk"]);
+    node.execute(
+        "CREATE TABLE User(id INTEGER PRIMARY KEY); INSERT INTO User VALUES(1), (2);
+         CREATE TABLE Post(author REFERENCES User ON DELETE CASCADE); INSERT INTO Post VALUES(1)",
+    );
+    node
+}
+
+/// Returns the exit code, stdout and stderr.
+fn run(mut shell: Command, script: impl AsRef<[u8]>) -> (i32, String, String) {
+    let output = pipe(&mut shell, script);
+    let [stdout, stderr] = [output.stdout, output.stderr].map(|bytes| String::from_utf8(bytes).unwrap());
+    (output.status.code().unwrap(), stdout, stderr)
+}
+
+fn user_ids(node: &Node) -> String {
+    node.execute("SELECT group_concat(id, ' ') AS ids FROM User")
+        .replace("ids\n", "")
+        .replace('\n', "")
+}
+
+#[test]
+fn a_prisma_table_rebuild_keeps_parent_and_child_rows() {
+    for is_piped in [true, false] {
+        let node = node_with_users();
+        let read = format!(".read {}", node.write("migration.sql", PRISMA_REBUILD));
+        let (code, _, stderr) = match is_piped {
+            true => run(node.shell(&[]), PRISMA_REBUILD),
+            false => run(node.shell(&["-e", &read]), ""),
+        };
+        assert_eq!(code, 0, "{stderr}");
+        assert_eq!(node.execute("SELECT * FROM User"), "id,name\n1,unknown\n2,unknown\n");
+        assert_eq!(node.execute("SELECT * FROM Post"), "author\n1\n");
+    }
+}
+
+#[test]
+fn a_pragma_does_not_affect_earlier_statements_on_its_line() {
+    let node = node_with_users();
+    let script = "PRAGMA foreign_keys=OFF;\nDELETE FROM User; PRAGMA foreign_keys=ON;\nINSERT INTO Post VALUES(7);\n";
+    let (code, _, stderr) = run(node.shell(&[]), script);
+    assert_eq!(
+        (code, stderr.as_str()),
+        (1, "stdin:3: Error: FOREIGN KEY constraint failed\n")
+    );
+    assert_eq!(node.execute("SELECT * FROM Post"), "author\n1\n");
+}
+
+#[test]
+fn an_error_in_a_loaded_dump_reports_the_line_of_the_script() {
+    let node = Node::start();
+    let script = "PRAGMA foreign_keys=OFF;\nBEGIN;\nPRAGMA writable_schema=ON;\n\nCREATE TABLE t(\na);\nDROP TABLE missing;\nCOMMIT;\n";
+    let (code, _, stderr) = run(node.shell(&[]), script);
+    assert!(code == 1 && stderr.contains("(line 7)"), "{stderr}");
+}
+
+#[test]
+fn statements_end_at_semicolons_and_only_results_are_printed() {
+    let node = node_with_users();
+    let script = "\u{feff}/* a comment */\n.mode csv\nDELETE FROM User\n/* only;\nthis one */\nWHERE id = 2;\r\n\
+                  VACUUM;\nSELECT 'a;\n\n.quit\n-- b' AS text";
+    let (code, stdout, stderr) = run(node.shell(&[]), script);
+    assert_eq!((code, stderr.as_str()), (0, ""));
+    assert_eq!(stdout, "1 row affected\n0 row affected\ntext\n\"a;\n\n.quit\n-- b\"\n");
+    assert_eq!(user_ids(&node), "1");
+}
+
+#[test]
+fn a_script_stops_at_its_first_error_and_reports_the_line() {
+    let node = node_with_users();
+    for (script, line) in [
+        ("SELECT 1;\n\n-- copy\nINSERT INTO missing\nSELECT * FROM User;\n", 4),
+        (".tabels\n", 1),
+        (
+            "/* a\nb */\nBEGIN;\nDELETE FROM Post;\nDELETE FROM\nmissing;\nCOMMIT;\n",
+            5,
+        ),
+        ("BEGIN;\nDELETE FROM Post;\nBEGIN;\nCOMMIT;\n", 3),
+        ("SELECT missing; BEGIN; DELETE FROM Post;\nCOMMIT;\n", 1),
+    ] {
+        let script = format!("{script}DELETE FROM User;\n");
+        let (code, _, stderr) = run(node.shell(&[]), &script);
+        assert!(
+            code == 1 && stderr.starts_with(&format!("stdin:{line}: ")),
+            "{script}{stderr}"
+        );
+        // An error in a file also stops the script that reads it.
+        let path = node.write("script.sql", &script);
+        let (code, _, stderr) = run(node.shell(&[]), format!(".read {path}\nDELETE FROM User;\n"));
+        assert!(
+            code == 1 && stderr.starts_with(&format!("{path}:{line}: ")),
+            "{script}{stderr}"
+        );
+        assert_eq!(user_ids(&node), "1 2", "{script}");
+        assert_eq!(node.execute("SELECT * FROM Post"), "author\n1\n", "{script}");
+    }
+}
+
+#[test]
+fn continue_on_error_runs_the_rest_and_still_exits_with_1() {
+    let node = node_with_users();
+    let script = "DELETE FROM missing;\nINSERT INTO User VALUES(3);\nINSERT INTO User VALUES(3);\n";
+    let (code, _, stderr) = run(node.shell(&["--continue-on-error"]), script);
+    let expected = "stdin:1: Error: no such table: missing\nstdin:3: Error: UNIQUE constraint failed: User.id\n";
+    assert_eq!((code, stderr.as_str()), (1, expected));
+    assert_eq!(user_ids(&node), "1 2 3");
+}
+
+#[test]
+fn invalid_utf8_is_rejected_instead_of_replaced() {
+    let node = node_with_users();
+    let (code, _, stderr) = run(
+        node.shell(&[]),
+        b"BEGIN;\nINSERT INTO Post VALUES('Zo\xeb');\nCOMMIT;\n",
+    );
+    assert!(code == 1 && stderr.contains("stdin:2: invalid UTF-8"), "{stderr}");
+    assert_eq!(node.execute("SELECT * FROM Post"), "author\n1\n");
+}
+
+#[test]
+fn line_mode_stops_after_a_statement_that_the_shell_rejects() {
+    let node = node_with_users();
+    let read = format!(
+        ".read {}\nDELETE FROM User\n",
+        node.write("migration.sql", PRISMA_REBUILD)
+    );
+    for script in [
+        "CREATE TABLE copy(\n  id\n);\nDROP TABLE User;\n",
+        "DELETE FROM User\n/* only\nthis one */\nWHERE id = 2;\n",
+        "BEGIN\nRELEASE missing\nROLLBACK\nDELETE FROM User\n",
+        &read,
+    ] {
+        let (code, stdout, _) = run(node.rqlite_shell(&[]), script);
+        assert!(code == 1 && stdout.contains("ERR! "), "{script}{stdout}");
+        assert_eq!(user_ids(&node), "1 2", "{script}");
+    }
+}
+
+/// An interactive transaction is limited to 64 MiB, but a dump can be larger.
+#[test]
+fn a_piped_dump_of_100_mb_is_loaded() {
+    let node = Node::start();
+    let mut dump = String::from("PRAGMA foreign_keys=OFF;\nBEGIN TRANSACTION;\nCREATE TABLE t(\n  id, body\n);\n");
+    let body = "x".repeat(100_000);
+    for id in 0..1_000 {
+        writeln!(dump, "INSERT INTO t VALUES({id},'{body}');").unwrap();
+    }
+    let (code, _, stderr) = run(node.shell(&[]), dump + "COMMIT;\n");
+    assert_eq!(code, 0, "{stderr}");
+    assert_eq!(
+        node.execute("SELECT sum(length(body)) AS bytes FROM t"),
+        "bytes\n100000000\n"
+    );
+}
