@@ -5,6 +5,10 @@
 //!                      (asked once in each term)        └ a gap: a copy comes first, and the entries after that one
 //!                                                  copies are sent beside the entries, not before them
 //! ```
+//!
+//! A new cluster accepts writes without waiting for the archiver or the bucket. A base backup of the live database would
+//! absorb those writes, and they could be neither listed nor used as a recovery target. The first base backup is therefore
+//! the empty database at entry 0, which any leader can rebuild later from its log (see `Archiver::archive_from_start`).
 
 use std::collections::BTreeMap;
 use std::time::{Duration, SystemTime};
@@ -22,7 +26,7 @@ use tokio::time::{Instant, MissedTickBehavior};
 use tracing::{info, warn};
 
 use crate::Error;
-use crate::archive::{self, Archive, ArchivedCopy, CLUSTERS, COPIES, ClusterSpan, Part, refused};
+use crate::archive::{self, Archive, ArchivedCopy, CLUSTERS, COPIES, ClusterSpan, Part, SCRATCH, refused};
 use crate::config::AutoBackup;
 use crate::uploader::{Keep, Timekeeper, database_bytes, days_us, until};
 
@@ -89,6 +93,8 @@ struct Chain {
     copy: Option<ArchivedCopy>,
     /// Bytes of entries since that copy, as far as this leader knows.
     bytes: u64,
+    /// Whether the cluster has no base backup yet, and the archive can still start at the first log entry.
+    needs_initial_backup: bool,
 }
 
 /// A copy on its way.
@@ -202,6 +208,15 @@ impl Archiver {
 
     async fn bring(&mut self, chain: &mut Chain) -> Result<(), Error> {
         self.end_copy(chain).await;
+        if chain.needs_initial_backup {
+            let revision = self.node.revision().await.map_err(refused)?;
+            // A cluster without data must not supersede an earlier cluster's archive in the same location.
+            if revision.is_blank {
+                return Ok(());
+            }
+            chain.copy = self.archive_from_start(chain, revision.index).await?;
+            chain.needs_initial_backup = false;
+        }
         loop {
             if chain.copy.is_none() && self.copying.is_none() && !self.begin_copy(chain).await? {
                 return Ok(());
@@ -248,6 +263,54 @@ impl Archiver {
         Ok(())
     }
 
+    /// Uploads the log from its first entry through `applied`, and then a base backup of the initial, empty database.
+    /// Returns that backup, or `None` if the log is incomplete because of compaction or a boot. The caller then falls back
+    /// to a base backup of the live database.
+    async fn archive_from_start(&self, chain: &mut Chain, applied: u64) -> Result<Option<ArchivedCopy>, Error> {
+        let parent = self.node.database_folder();
+        let scratch = tempfile::Builder::new().prefix(SCRATCH).tempdir_in(&parent);
+        let scratch = scratch.map_err(Error::file(format!("create a directory in {}", parent.display())))?;
+        let database = self.node.build_initial_backup(scratch.path().to_owned()).await;
+        let Some(database) = database.map_err(refused)? else {
+            return Ok(None);
+        };
+        let Some(time_us) = self.find_first_write_us().await? else {
+            return Ok(None);
+        };
+        // The base backup makes this cluster visible to restores, so it goes last. Otherwise a crash in between would
+        // leave an empty database as the latest state, even though the cluster began with `-auto-restore`.
+        while chain.last < applied {
+            match self.node.segment_after(chain.last, PART_BYTES).await.map_err(refused)? {
+                Following::Segment(segment) => self.send(chain, segment).await?,
+                Following::Nothing | Following::Gap => return Ok(None),
+            }
+        }
+        // Restores order clusters by the times of their base backups, so the time must not be the empty database's 0.
+        let copy = ArchivedCopy {
+            cluster: chain.cluster,
+            index: 0,
+            time_us,
+        };
+        let name = self.archive.copy_name(&copy);
+        let bytes = self.archive.put_compressed(&name, move || database).await?;
+        info!(bytes, "uploaded initial base backup");
+        Ok(Some(copy))
+    }
+
+    /// Returns the time of the cluster's first write or load, or `None` if the log does not reach from entry 1 to it.
+    async fn find_first_write_us(&self) -> Result<Option<i64>, Error> {
+        let mut last = 0;
+        while let Following::Segment(segment) = self.node.segment_after(last, PART_BYTES).await.map_err(refused)? {
+            for entry in &segment.entries {
+                if let Some(time_us) = entry.describe().map_err(refused)?.time_us {
+                    return Ok(Some(time_us));
+                }
+            }
+            last = segment.range().1;
+        }
+        Ok(None)
+    }
+
     /// Notes that this cluster is there, looks for others, and checks that the bucket still has the copy before the
     /// entries.
     async fn look_around(&mut self, chain: &mut Chain) -> Result<(), Error> {
@@ -285,6 +348,7 @@ impl Archiver {
             steps: Vec::new(),
             copy: None,
             bytes: 0,
+            needs_initial_backup: false,
         };
         let segment = match &part {
             Some(part) => self.readable(self.archive.fetch_part(cluster, part).await)?,
@@ -302,7 +366,16 @@ impl Archiver {
                 chain.bytes = u64::MAX;
             }
         }
-        let is_followed = |copy: &&ArchivedCopy| (chain.whole_after..=chain.last).contains(&copy.index);
+        let has_readable_log = chain.last > 0;
+        if copies.is_empty() {
+            // A previous leader may have failed between uploading the first segments and the initial base backup.
+            chain.needs_initial_backup = match self.archive.parts(cluster, 0).await?.first() {
+                Some(oldest) => oldest.first == 1 && has_readable_log && chain.whole_after == 0,
+                None => true,
+            };
+        }
+        let is_followed =
+            |copy: &&ArchivedCopy| has_readable_log && (chain.whole_after..=chain.last).contains(&copy.index);
         chain.copy = copies.iter().rfind(is_followed).copied();
         if chain.copy.is_none()
             && let Some(copy) = copies.pop_if(|copy| copy.index > chain.last)

@@ -8,6 +8,7 @@
 //! Invariants:
 //! * Only committed entries are archived. No object is ever replaced by another content.
 //! * A leader goes on where the last one stopped. After a gap it begins with a copy.
+//! * The archive starts at the cluster's first write, unless the log was compacted before the first upload.
 
 mod archiver;
 pub(crate) mod recovery;
@@ -118,13 +119,15 @@ impl Archive {
     }
 
     async fn put_copy(&self, copy: &ArchivedCopy, body: Chunks, bytes: u64) -> Result<u64, Error> {
-        let name = format!("{}/{COPIES}/{}", self.folder, copy.name());
-        self.put(&name, body, bytes).await
+        self.put(&self.copy_name(copy), body, bytes).await
+    }
+
+    fn copy_name(&self, copy: &ArchivedCopy) -> String {
+        format!("{}/{COPIES}/{}", self.folder, copy.name())
     }
 
     async fn fetch_copy(&self, copy: &ArchivedCopy) -> Result<Download, Error> {
-        let name = format!("{}/{COPIES}/{}", self.folder, copy.name());
-        self.destination.get(&name).await
+        self.destination.get(&self.copy_name(copy)).await
     }
 
     /// Reads the beginning of a copy, which is enough to tell whether it was made with this archive's key.
@@ -134,15 +137,25 @@ impl Archive {
     }
 
     async fn put_part(&self, cluster: u64, part: &Part, segment: Segment) -> Result<u64, Error> {
-        let packed = blocking("pack a part of the log", move || {
+        let name = self.part_name(cluster, part);
+        self.put_compressed(&name, move || segment.to_bytes()).await
+    }
+
+    /// Compresses and uploads an object that fits in memory. `encode` runs on a blocking thread.
+    async fn put_compressed(
+        &self,
+        name: &str,
+        encode: impl FnOnce() -> Vec<u8> + Send + 'static,
+    ) -> Result<u64, Error> {
+        let packed = blocking("compress an archive object", move || {
             let mut gzip = GzEncoder::new(Vec::new(), Compression::fast());
-            gzip.write_all(&segment.to_bytes())?;
+            gzip.write_all(&encode())?;
             gzip.finish()
         });
         let packed = Bytes::from(packed.await?);
         let bytes = packed.len() as u64;
         let body = Box::pin(stream::iter([Ok(packed)]));
-        self.put(&self.part_name(cluster, part), body, bytes).await
+        self.put(name, body, bytes).await
     }
 
     async fn fetch_part(&self, cluster: u64, part: &Part) -> Result<Segment, Error> {
@@ -195,8 +208,7 @@ impl Archive {
     }
 
     async fn remove_copy(&self, copy: &ArchivedCopy) -> Result<(), Error> {
-        let name = format!("{}/{COPIES}/{}", self.folder, copy.name());
-        self.remove(&name).await
+        self.remove(&self.copy_name(copy)).await
     }
 
     async fn remove_part(&self, cluster: u64, part: &Part) -> Result<(), Error> {
@@ -243,7 +255,8 @@ struct ArchivedCopy {
     pub cluster: u64,
     /// The last entry in it.
     pub index: u64,
-    /// Microseconds since 1970 UTC of the last entry that changed anything.
+    /// Microseconds since 1970 UTC of the last entry that changed anything. The initial base backup (index 0) contains
+    /// no such entry, and has the time of the cluster's first write instead.
     pub time_us: i64,
 }
 

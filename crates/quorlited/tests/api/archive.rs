@@ -82,8 +82,6 @@ async fn a_wrong_delete_is_undone_as_the_documentation_says() {
         r#"["CREATE TABLE customers(id INTEGER PRIMARY KEY, name)", "CREATE TABLE others(v)"]"#,
     )
     .await;
-    // What comes before the first copy is in that, and in no list.
-    archived(&node).await;
     for _ in 0..20 {
         node.say(
             "/db/execute",

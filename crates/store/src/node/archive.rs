@@ -15,7 +15,7 @@ use std::collections::BTreeMap;
 use std::fs::File;
 use std::io::{self, Read, Write};
 use std::ops::{ControlFlow, Range};
-use std::path::Path;
+use std::path::{Path, PathBuf};
 use std::sync::Arc;
 use std::time::Duration;
 
@@ -90,6 +90,41 @@ impl Node {
                     })
                     .collect(),
             }))
+        })
+    }
+
+    /// Returns a base backup ([`backup::Form::Archive`]) of the cluster's initial state: an empty database to which only
+    /// entry 0, the founding membership, has been applied. The backup is rebuilt from the log in the empty directory
+    /// `scratch`, so it is available on any node, even after later writes have been applied.
+    ///
+    /// Returns `None` if entry 0 has been compacted, or if it belongs to the cluster that this one was recovered from.
+    ///
+    /// # Errors
+    ///
+    /// Errors of the log, of SQLite and of the disk.
+    pub fn build_initial_backup(&self, scratch: PathBuf) -> BoxFuture<'_, Result<Option<Vec<u8>>, Error>> {
+        Box::pin(async move {
+            let (log, runner) = (self.inner.log.clone(), self.inner.environment.runner);
+            let current = self.revision().await?;
+            let build = move || -> Result<Option<Vec<u8>>, Error> {
+                let Some(founding_entry) = read(&log, 0..1, 0)?.pop() else {
+                    return Ok(None);
+                };
+                let databases = Databases::open(&Config::new(scratch, String::new(), String::new()), runner)?;
+                let mut applier = Applier::open(&databases.path(), databases.options())?;
+                applier.apply_some(&[founding_entry.decoded()?], &mut Vec::new())?;
+                let initial = backup::begin(&databases, &backup::Form::Archive, &Cancel::new())?;
+                if !current.is_of_same_cluster(&initial.revision.id) {
+                    return Ok(None);
+                }
+                let mut bytes = Vec::new();
+                initial.write(&mut |piece| {
+                    bytes.extend_from_slice(piece.as_ref());
+                    ControlFlow::Continue(())
+                })?;
+                Ok(Some(bytes))
+            };
+            behind(runner, build).await?
         })
     }
 

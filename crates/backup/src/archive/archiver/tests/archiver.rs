@@ -307,8 +307,10 @@ async fn an_archive_of_another_history_is_not_continued() {
 #[tokio::test(flavor = "multi_thread")]
 async fn a_long_log_brings_a_new_copy_and_what_no_day_needs_goes() {
     let world = World::new(r#""keep_days": 7,"#).await;
-    let running = world.start();
     world.write("CREATE TABLE t(v)").await;
+    // Compact the log, so that the first real base backup has a higher index than the fake ones below.
+    assert!(world.node.node.snapshot(Some(0)).await.unwrap());
+    let running = world.start();
     world.archived().await;
     let cluster = world.cluster();
     let of_2020 = |first, name: String| {
@@ -397,6 +399,63 @@ async fn what_a_new_cluster_wrote_is_there_although_it_ends_at_once() {
     world.write("CREATE TABLE t(v)").await;
     world.start().stop().await;
     world.assert_whole().await;
+}
+
+#[tokio::test(flavor = "multi_thread")]
+async fn writes_before_the_first_upload_are_listed_and_restorable() {
+    let world = World::new("").await;
+    let mut states = Vec::new();
+    for sql in ["CREATE TABLE t(v)", "INSERT INTO t VALUES(random())", "DELETE FROM t"] {
+        states.push((world.write(sql).await, world.hash().await));
+    }
+    // The bucket rejects the first leader's uploads. Writes continue, and a second leader takes over.
+    world.bucket.fail(Some(Fault::Status(403)), 0);
+    world.start().stop().await;
+    assert_eq!(world.bucket.names(), Vec::<String>::new());
+    states.push((world.write("INSERT INTO t VALUES(2)").await, world.hash().await));
+    world.bucket.fail(None, 0);
+    world.start().stop().await;
+
+    let listed = world.list(0, Until::End).await;
+    assert_eq!(listed.len(), states.len(), "{listed:?}");
+    for (entry, (index, hash)) in listed.iter().zip(states) {
+        for until in [Until::Index(index), Until::Time(entry.time_us)] {
+            let (_dir, replay) = world.build(until).await.unwrap();
+            assert_eq!((replay.index(), replay.content_hash().unwrap()), (index, hash));
+        }
+    }
+}
+
+#[tokio::test(flavor = "multi_thread")]
+async fn next_leader_uploads_a_missing_initial_backup() {
+    let world = World::new("").await;
+    let first_index = world.write("CREATE TABLE t(v)").await;
+    let first_hash = world.hash().await;
+    world.start().stop().await;
+    // This is what a leader leaves behind if it crashes after uploading the first log segment.
+    for name in world.bucket.names().iter().filter(|name| name.contains("/copies/")) {
+        world.bucket.remove(name);
+    }
+    world.write("INSERT INTO t VALUES(1)").await;
+    world.start().stop().await;
+
+    let (_dir, replay) = world.build(Until::Index(first_index)).await.unwrap();
+    assert_eq!(replay.content_hash().unwrap(), first_hash);
+    world.assert_whole().await;
+}
+
+#[tokio::test(flavor = "multi_thread")]
+async fn new_cluster_supersedes_an_earlier_archive_only_after_its_first_write() {
+    let earlier = World::new("").await;
+    earlier.write("CREATE TABLE earlier(v)").await;
+    earlier.start().stop().await;
+    let later = World::with(earlier.bucket.clone(), "").await;
+    later.start().stop().await;
+    earlier.assert_whole().await;
+
+    later.write("CREATE TABLE later(v)").await;
+    later.start().stop().await;
+    later.assert_whole().await;
 }
 
 #[tokio::test(flavor = "multi_thread")]
