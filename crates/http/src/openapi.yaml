@@ -133,7 +133,7 @@ paths:
           description: Its token, for the header X-Quorlite-Transaction; or an error.
           content:
             application/json:
-              schema: { type: object, properties: { transaction: { type: string }, error: { type: string }, code: { type: string } } }
+              schema: { type: object, properties: { transaction: { type: string }, error: { type: string }, code: { $ref: "#/components/schemas/ErrorCode" } } }
         "400": { $ref: "#/components/responses/BadRequest" }
         "401": { $ref: "#/components/responses/Unauthorized" }
         "405": { $ref: "#/components/responses/NotAllowed" }
@@ -149,7 +149,7 @@ paths:
           description: The log index at which it took effect; or an error.
           content:
             application/json:
-              schema: { type: object, properties: { raft_index: { type: integer }, error: { type: string }, code: { type: string } } }
+              schema: { type: object, properties: { raft_index: { type: integer }, error: { type: string }, code: { $ref: "#/components/schemas/ErrorCode" } } }
         "400": { $ref: "#/components/responses/BadRequest" }
         "401": { $ref: "#/components/responses/Unauthorized" }
         "405": { $ref: "#/components/responses/NotAllowed" }
@@ -1154,13 +1154,28 @@ components:
         params: { description: "A list as in the other form, or an object of named values." }
         rows: { type: integer, minimum: 0, description: "The number of rows that the statement must change." }
         min_rows: { type: integer, minimum: 0, description: "The smallest number of rows that the statement must change." }
+    ErrorCode:
+      type: string
+      # docs/reference/error-codes.md is generated from this list. Keep each variant on one line, in JSON syntax.
+      oneOf:
+        - {"enum": ["not_appended"], "x-status": 200, "description": "The write was not appended to the Raft log, for example because the leader is unreachable or its disk is full.", "x-write-applied": "No", "x-retry": "Yes"}
+        - {"enum": ["outcome_unknown"], "x-status": 200, "description": "The write may have been appended to the Raft log, but its commit was not confirmed, for example because of a timeout or a leader failure.", "x-write-applied": "Unknown", "x-retry": "Only with the same idempotency key. For a transaction, send the commit again."}
+        - {"enum": ["unknown"], "x-status": 200, "description": "The request is older than the retained idempotency keys, so the cluster cannot determine whether an earlier attempt was applied. This attempt was not executed.", "x-write-applied": "Unknown", "x-retry": "No. Query the data to determine the outcome."}
+        - {"enum": ["reply_not_kept"], "x-status": 200, "description": "The write was applied, but its results are unavailable: they were not stored for a retry, or they exceed the available memory.", "x-write-applied": "Yes", "x-retry": "No"}
+        - {"enum": ["key_reused"], "x-status": 422, "description": "The idempotency key was already used with a different request body.", "x-write-applied": "No", "x-retry": "Yes, with a new idempotency key"}
+        - {"enum": ["condition_failed"], "x-status": 200, "description": "The number of rows that a statement changed did not satisfy its `rows` or `min_rows` condition. The entire request was rolled back.", "x-write-applied": "No", "x-retry": "Yes, after reading the data again"}
+        - {"enum": ["skipped"], "x-status": 200, "description": "An operator skipped the log entry because it blocked the entries after it.", "x-write-applied": "No", "x-retry": "No. The same write is likely to block the cluster again."}
+        - {"enum": ["load_refused"], "x-status": 200, "description": "The load was rejected, for example because it was canceled or a part of the upload is missing.", "x-write-applied": "No", "x-retry": "Yes. Upload the entire file again."}
+        - {"enum": ["transaction_conflict"], "x-status": 409, "description": "A concurrent write conflicted with the transaction, or the transaction could not acquire the write lock.", "x-write-applied": "No", "x-retry": "Yes. Restart the transaction."}
+        - {"enum": ["transaction_aborted"], "x-status": 409, "description": "The transaction was aborted before it committed, for example because of the idle timeout or a node restart.", "x-write-applied": "No", "x-retry": "Yes. Restart the transaction."}
+        - {"enum": ["transaction_committed"], "x-status": 409, "description": "A statement or a rollback arrived after the transaction had committed.", "x-write-applied": "The transaction was applied; this request was not.", "x-retry": "No"}
     Results:
       type: object
       required: [results]
       properties:
         results: { type: array, items: { type: object } }
         error: { type: string }
-        code: { type: string }
+        code: { $ref: "#/components/schemas/ErrorCode" }
         time: { type: number }
         raft_index: { type: integer }
         sequence_number: { type: integer }

@@ -24,6 +24,7 @@ mod node;
 mod ports;
 mod reads;
 mod recovery;
+mod reference;
 mod restores;
 mod server;
 mod shortage;

@@ -200,10 +200,4 @@ async fn metrics_are_in_prometheus_form() {
             None => assert!(line.starts_with('#') || line.starts_with(family), "{line} in {family}"),
         }
     }
-    // And is described.
-    let described = include_str!("../../../../docs/metrics.md");
-    for line in answer.body.lines().filter_map(|line| line.strip_prefix("# TYPE ")) {
-        let name = line.split(' ').next().unwrap();
-        assert!(described.contains(name), "docs/metrics.md does not tell of {name}");
-    }
 }
