@@ -1,5 +1,5 @@
 #!/bin/sh
-# Starts a node with the flags that environment variables name (docs/install.md), or any other command.
+# Starts a node with the flags that environment variables name (docs/operations/docker.md), or any other command.
 set -e
 
 refuse() {

@@ -1,4 +1,4 @@
-# Three nodes that form a cluster by themselves: kubectl apply -f quorlite.yaml. See docs/kubernetes.md.
+# Three nodes that form a cluster by themselves: kubectl apply -f quorlite.yaml. See docs/operations/kubernetes.md.
 # scripts/kubernetes runs what stands here, pod by pod.
 
 # For clients: any node that is ready takes any request.

@@ -139,7 +139,7 @@ pub fn is_alone(node: &Node) -> bool {
 pub(crate) fn moved(former: &Peer) -> String {
     format!(
         "its data directory was that of {former}, and a leader has to take it in at its new address; if most nodes have other \
-         addresses now, there is no leader: start them at the old ones, or name the new ones in raft/peers.json (docs/lost-majority.md)"
+         addresses now, there is no leader: start them at the old ones, or name the new ones in raft/peers.json (docs/operations/disaster-recovery.md)"
     )
 }
 

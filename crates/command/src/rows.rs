@@ -10,7 +10,7 @@
 //! * [`replay`] shows exactly what the encoder was shown, text that is not UTF-8 included.
 //! * Memory follows the bytes received, never a length that they claim (D12).
 //!
-//! The bytes are drawn in `docs/formats.md`, section "Rows".
+//! The bytes are drawn in `docs/internals/formats.md`, section "Rows".
 
 use std::ops::ControlFlow;
 use std::time::Duration;

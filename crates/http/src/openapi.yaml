@@ -2,7 +2,7 @@ openapi: 3.0.3
 info:
   title: Quorlite
   version: "1"
-  description: SQLite, replicated by Raft. The surface is that of rqlite v10; docs/api.md tells the rest. Requests of other sites' web pages are answered 403.
+  description: SQLite, replicated by Raft. The surface is that of rqlite v10; docs/reference/http-api.md tells the rest. Requests of other sites' web pages are answered 403.
   license:
     name: MIT OR Apache-2.0
 security:
@@ -14,7 +14,7 @@ tags:
   - name: cluster
   - name: diagnostics
   - name: libsql
-    description: libSQL's protocol (docs/libsql.md).
+    description: libSQL's protocol (docs/connecting/connection-strings.md).
 paths:
   /db/execute:
     post:
@@ -193,7 +193,7 @@ paths:
         - $ref: "#/components/parameters/timeout"
       responses: &stream
         "200":
-          description: A stream that ends when the node stops; docs/changes.md has its messages.
+          description: A stream that ends when the node stops; docs/guides/change-data-capture.md has its messages.
           content:
             application/jsonl: { schema: { type: string } }
             text/event-stream: { schema: { type: string } }

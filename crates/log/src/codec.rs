@@ -1,4 +1,4 @@
-//! Encodes and decodes the bytes of the log, which are drawn in `docs/formats.md`, section "Log".
+//! Encodes and decodes the bytes of the log, which are drawn in `docs/internals/formats.md`, section "Log".
 //!
 //! Works in memory only. Numbers are little-endian. A segment is a head of 4,096 bytes, then frames, each at a multiple of
 //! eight; the first is always [`Body::Head`].

@@ -19,7 +19,7 @@
 //!   the log does not open; otherwise it belongs to a torn tail, which is cut for good (D7).
 //! * Memory holds the locations of flushed records, not their contents (D12).
 //!
-//! The bytes are drawn in `docs/formats.md`, section "Log", and encoded in `codec`.
+//! The bytes are drawn in `docs/internals/formats.md`, section "Log", and encoded in `codec`.
 
 mod codec;
 mod disk;

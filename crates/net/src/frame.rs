@@ -1,6 +1,6 @@
 //! Encodes and checks the bytes between nodes: the hello that opens a connection, and the frames that follow.
 //!
-//! Works in memory only. The bytes are also drawn in `docs/formats.md`, section "Frames".
+//! Works in memory only. The bytes are also drawn in `docs/internals/formats.md`, section "Frames".
 //!
 //! ```text
 //!  hello   magic "QRLT" │ oldest u8 │ newest u8 │ channel u8 │ guarded u8 │ cluster u64 │ crc32c u32      20 bytes, once each way

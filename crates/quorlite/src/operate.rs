@@ -312,7 +312,7 @@ const SETTINGS_FLAGS: &[Flag] = &[
 const SETTINGS_USAGE: &str = "usage: quorlite settings [options]                          show the settings of the cluster\n       \
                      quorlite settings [options] set foreign_keys=on|off  change them, on all nodes\n       \
                      quorlite settings [options] set auto_backups=on|off  let leaders make automatic backups, or not\n       \
-                     quorlite settings [options] set changes=on|off       capture row changes, or not (docs/changes.md)\n";
+                     quorlite settings [options] set changes=on|off       capture row changes, or not (docs/guides/change-data-capture.md)\n";
 
 /// Names of all settings.
 const SETTINGS: [&str; 3] = ["foreign_keys", "auto_backups", "changes"];

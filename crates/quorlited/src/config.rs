@@ -282,7 +282,7 @@ const HEARTBEATS_PER_TIMEOUT: u32 = 4;
 /// Returns the configuration of the store.
 ///
 /// rqlite's names of the timings differ from ours: `-raft-heartbeat-timeout` sets `election_timeout`, and
-/// `-raft-commit-timeout` sets `heartbeat_interval`; see docs/operations.md, "Timings".
+/// `-raft-commit-timeout` sets `heartbeat_interval`; see docs/operations/troubleshooting.md, "Timings".
 fn store_config(parsed: &Parsed, dir: &Path, names: &Names) -> Result<store::config::Config, Refused> {
     let mut config = store::config::Config::new(dir.to_owned(), names.node.clone(), names.raft_advertised.clone());
     if let Some(timeout) = positive(parsed.ns("raft-heartbeat-timeout")) {

@@ -10,7 +10,7 @@
 //! `JoinMethod` chooses how the node comes into a cluster, and `Backups` runs automatic backups and restores.
 //!
 //! Invariants:
-//! * HTTP is there before the store is (docs/operations.md, "Start").
+//! * HTTP is there before the store is (docs/operations/upgrades.md, "Start").
 //! * Leadership is handed over while HTTP still answers: what comes meanwhile is forwarded.
 //! * The drain is bounded, and so is the end of the store.
 

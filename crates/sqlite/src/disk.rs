@@ -364,7 +364,7 @@ const FLUSH_PIECE_BYTES: usize = 2 << 20;
 ///
 /// A flush writes all that the system holds of a file at once, and every other flush on that disk waits for it: a quarter of a
 /// second for a gigabyte. If it is done in pieces, others wait for ten milliseconds at most, and the whole takes hardly longer
-/// (docs/decisions/0009-speed.md).
+/// (docs/internals/design-decisions.md#build-network-and-file-optimizations).
 #[derive(Debug, Default)]
 pub struct PacedFlush {
     unflushed_bytes: usize,
@@ -390,7 +390,7 @@ impl PacedFlush {
 pub(crate) const SCRATCH: &str = "scratch-";
 
 /// Bytes that are cut off a file at a time. If the file system tells the disk which blocks are free (`discard`), a disk may take
-/// a millisecond for each MiB, and do nothing else meanwhile (docs/decisions/0009-speed.md).
+/// a millisecond for each MiB, and do nothing else meanwhile (docs/internals/design-decisions.md#build-network-and-file-optimizations).
 const REMOVAL_PIECE_BYTES: u64 = 4 << 20;
 
 /// Pause between two cuts.

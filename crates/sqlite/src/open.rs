@@ -77,7 +77,7 @@ pub struct Limits {
     /// tables, or on long values. A `db_timeout` allows three times as long. Changes of the schema are not bounded.
     pub entry_time_max: Duration,
     /// Bytes of long values that a statement of a write may hold in memory at once: as many as the smallest node has room for
-    /// (docs/operations.md).
+    /// (docs/reference/limits.md).
     pub held_bytes_max: u64,
     /// Bytes of memory that an entry may take on this node, however it uses them. One that needs more waits, and the leader has it
     /// skipped if no voter has the memory.

@@ -1,4 +1,4 @@
-//! Keeps one small record in a file of its own, replaced whole or not at all. Drawn in docs/formats.md, "State files".
+//! Keeps one small record in a file of its own, replaced whole or not at all. Drawn in docs/internals/formats.md, "State files".
 //!
 //! ```text
 //!  magic (8) | version (8) | record, a protobuf message | XXH3-64 of all before it (8)        little-endian

@@ -89,7 +89,7 @@ impl Config {
     /// Returns the defaults, for a voter.
     ///
     /// Timings: a heartbeat every 100 ms; an election after a silence of 400 ms and a random wait of 200 to 400 ms, so
-    /// that a dead leader is replaced within a second. Chosen by measurement, see docs/operations.md.
+    /// that a dead leader is replaced within a second. Chosen by measurement, see docs/operations/troubleshooting.md.
     pub fn new(dir: PathBuf, name: String, address: String) -> Self {
         Self {
             dir,

@@ -345,7 +345,7 @@ struct QuarantineRecord {
 /// Keeps a node whose database is wrong from serving anything until another database has replaced it.
 ///
 /// Stored in the file `quarantine` of the data directory, which names the wrong generation. The switch to another
-/// generation ends the quarantine, so a crash leaves either state. The format is described in docs/formats.md.
+/// generation ends the quarantine, so a crash leaves either state. The format is described in docs/internals/formats.md.
 ///
 /// ```text
 ///  found wrong ──► file written, flushed ──► no reads, no lead, nothing applied ──► another generation ──► file removed
@@ -523,7 +523,7 @@ enum KnownOrigin {
 /// databases count as one vote.
 ///
 /// Stored in the file `origin` beside the database, in the folder of its generation, so that the switch to the
-/// generation puts both into force at once. The format is described in docs/formats.md.
+/// generation puts both into force at once. The format is described in docs/internals/formats.md.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub(crate) struct DatabaseOrigin {
     /// The node that sent the database.

@@ -1,4 +1,4 @@
-# Nodes that vote: 1, 3 or 5. More may be added later; before you take some away, see docs/kubernetes.md.
+# Nodes that vote: 1, 3 or 5. More may be added later; before you take some away, see docs/operations/kubernetes.md.
 replicaCount: 3
 # Read replicas: each holds the whole database, answers reads of level none and auto, and does not vote.
 readReplicaCount: 0
@@ -16,14 +16,14 @@ storage:
   # Empty: the cluster's default.
   className: ""
 
-# Who may do what, as in the file of -auth (docs/users.md). Empty: everybody may do everything.
+# Who may do what, as in the file of -auth (docs/operations/access-control.md). Empty: everybody may do everything.
 #   - {username: ada, password: s3cret, perms: [all]}
 users: []
 # The password with which nodes join, once there are users. Empty: one is made up at the first installation. Give one if
 # your tool renders the chart without asking Kubernetes (`helm template`, Argo CD), since it would make up another each time.
 nodePassword: ""
 
-# Encryption (docs/security.md). Each names a Secret with tls.crt and tls.key, as cert-manager makes them.
+# Encryption (docs/operations/tls.md). Each names a Secret with tls.crt and tls.key, as cert-manager makes them.
 tls:
   http:
     secretName: ""
@@ -35,7 +35,7 @@ tls:
     # The name in the certificate that all nodes share. Empty: the address of each node must be in it.
     verifyServerName: ""
 
-# Automatic backups, as in the file of -auto-backup (docs/backup.md). Take keys from the environment: "$KEY", and `envFrom`.
+# Automatic backups, as in the file of -auto-backup (docs/operations/backup-and-restore.md). Take keys from the environment: "$KEY", and `envFrom`.
 #   {type: s3, interval: 10m, sub: {bucket: nightly, path: db/main.sqlite.gz, region: eu-north-1,
 #    access_key_id: $KEY, secret_access_key: $SECRET}}
 backup: {}

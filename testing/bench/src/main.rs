@@ -1,6 +1,6 @@
 //! Measures the machine without Quorlite, and Quorlite beside it.
 //!
-//! Without a sub-command it runs the whole table of docs/performance.md. `serve` is how it starts its own bare servers,
+//! Without a sub-command it runs the whole table of docs/concepts/performance.md. `serve` is how it starts its own bare servers,
 //! each in a process of its own, as the product's server is. `transactions` puts clients with transactions on a node.
 
 mod floors;

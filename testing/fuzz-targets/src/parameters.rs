@@ -121,7 +121,7 @@ fn owned(cell: &CellRef<'_>) -> Cell {
     Cell { value }
 }
 
-/// The rows by the rules of docs/api.md, "Statements", or the text of the error.
+/// The rows by the rules of docs/reference/http-api.md, "Statements", or the text of the error.
 fn expect(text: &Text, values: &[Parameter], got: Got) -> Result<Vec<Vec<Cell>>, String> {
     let begins_badly = |value: &&Parameter| !value.name.is_empty() && !value.name.starts_with(char::is_alphabetic);
     if let Some(bad) = values.iter().find(begins_badly) {

@@ -166,7 +166,7 @@ fn ends_with(path: &Path, suffix: &[u8]) -> bool {
     path.as_os_str().as_encoded_bytes().ends_with(suffix)
 }
 
-/// Bytes of a WAL that its floor covers (docs/formats.md), with pages of the default size.
+/// Bytes of a WAL that its floor covers (docs/internals/formats.md), with pages of the default size.
 fn copied_bytes(floor: &[u8]) -> usize {
     let frames = floor.get(24..32).and_then(|bytes| bytes.try_into().ok());
     let frames = frames.map_or(0, u64::from_le_bytes);

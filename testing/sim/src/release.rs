@@ -1,6 +1,6 @@
 //! Runs two neighbouring releases side by side (D11): the process of a machine may be of the next release.
 //!
-//! That one does all that `docs/formats.md` allows it ("Releases side by side"): it speaks a further version of each
+//! That one does all that `docs/internals/formats.md` allows it ("Releases side by side"): it speaks a further version of each
 //! protocol, its messages and the entries that it proposes carry a field that this release does not know, and its own files
 //! may be of a further version, which this release must refuse by name.
 //!

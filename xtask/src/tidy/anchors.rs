@@ -1,4 +1,4 @@
-//! Checks that links to a part of a page find it: `operations.md#no-leader` needs that heading.
+//! Checks that links to a part of a page find it: `operations/troubleshooting.md#no-leader` needs that heading.
 //!
 //! Alerts name the page that says what to do in the same way.
 
@@ -24,7 +24,7 @@ fn links(file: &File) -> bool {
     file.path.ends_with(".md") || file.path.ends_with("alerts.yaml")
 }
 
-/// Page and heading of each link to a part of a page: `](operations.md#no-leader)`, or `runbook:` before it.
+/// Page and heading of each link to a part of a page: `](operations/troubleshooting.md#no-leader)`, or `runbook:` before it.
 fn anchors(line: &str) -> impl Iterator<Item = (&str, &str)> {
     let linked = line.split("](").skip(1).filter_map(|rest| rest.split(')').next());
     let named = line.trim().strip_prefix("runbook: ");

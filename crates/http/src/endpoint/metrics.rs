@@ -1,5 +1,5 @@
 //! Shows the counters and measurements of this node in Prometheus' text form (`GET /metrics`). Every name is in
-//! docs/metrics.md.
+//! docs/operations/monitoring.md.
 
 use std::fmt::{self, Display, Write};
 use std::path::Path;
@@ -301,7 +301,11 @@ fn of_soundness(page: &mut Page, soundness: &DatabaseHealth) {
 
 fn of_stages(page: &mut Page, service: &Service, metrics: &Metrics) {
     let name = "quorlite_write_stage_duration_seconds";
-    page.family(name, Kind::Histogram, "The stages of a write (docs/metrics.md).");
+    page.family(
+        name,
+        Kind::Histogram,
+        "The stages of a write (docs/operations/monitoring.md).",
+    );
     for (stage, histogram_of) in [
         ("parse", &service.metrics().parse),
         ("queue", &metrics.queue),

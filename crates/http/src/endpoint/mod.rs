@@ -1,6 +1,6 @@
 //! Endpoints: each is one function, and one line in the table `ROUTES` at the top of its file.
 //!
-//! A new route also needs its path in `openapi.yaml` and in docs/api.md, and a line in `PERMISSIONS`
+//! A new route also needs its path in `openapi.yaml` and in docs/reference/http-api.md, and a line in `PERMISSIONS`
 //! (`route/tests/route.rs`) at the same place in the order.
 //!
 //! An endpoint hands work for the leader to `service` as a [`service::Operation`], which is run here or forwarded.

@@ -6,7 +6,7 @@
 //!  old: /, /v1/execute, /v1/batch ─────────┘                └─► results: JSON as the clients read it
 //! ```
 //!
-//! `docs/libsql.md` says which clients are known to work, and what differs.
+//! `docs/connecting/connection-strings.md` says which clients are known to work, and what differs.
 
 mod message;
 mod old;

@@ -481,7 +481,7 @@ enum Stage {
 ///
 /// Why not hyper's client: the generator shares its cores with the server that it measures. A request that is formatted
 /// into a reused buffer and an answer that is read in place cost half the user time of hyper's connection task, header
-/// map and body channel (measured: docs/performance.md).
+/// map and body channel (measured: docs/concepts/performance.md).
 struct Decoder {
     stage: Stage,
     status: u16,

@@ -67,7 +67,7 @@ pub fn asked(words: &[String]) -> Option<Asked> {
     Some(match dir {
         None => Asked::Misuse("recover needs a data directory".to_owned()),
         Some(_) if !is_alone => Asked::Misuse(
-            "recover needs --only-me; to go on with several nodes, write raft/peers.json (docs/lost-majority.md)"
+            "recover needs --only-me; to go on with several nodes, write raft/peers.json (docs/operations/disaster-recovery.md)"
                 .to_owned(),
         ),
         Some(dir) => Asked::OnlyMe { dir, is_sure },

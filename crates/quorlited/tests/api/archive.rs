@@ -11,7 +11,7 @@ use hyper::Method;
 use crate::cluster::Trio;
 use crate::server::{PATIENCE, Server, folder, run};
 
-const DOCUMENT: &str = include_str!("../../../../docs/backup.md");
+const DOCUMENT: &str = include_str!("../../../../docs/operations/point-in-time-recovery.md");
 
 /// Writes the configuration of an archive in a folder beside it, with further members.
 fn configuration(held: &tempfile::TempDir, members: &str) -> PathBuf {
@@ -93,7 +93,7 @@ async fn a_wrong_delete_is_undone_as_the_documentation_says() {
     node.say("/db/execute", r#"["DELETE FROM customers"]"#).await;
     archived(&node).await;
 
-    let blocks = commands("### Undo a wrong write");
+    let blocks = commands("## Recover from an accidental write");
     let binary = format!("{} ", env!("CARGO_BIN_EXE_quorlited"));
     let found = shell(held.path(), &blocks[0], &[("quorlited ", &binary)]);
     assert!(

@@ -145,9 +145,7 @@ pub fn compile(folder: &Path, name: &str, source: &str) -> PathBuf {
 }
 
 fn twice(folder: &Path) -> PathBuf {
-    let page = Path::new(env!("CARGO_MANIFEST_DIR"))
-        .join("../../docs")
-        .join("extensions.md");
+    let page = Path::new(env!("CARGO_MANIFEST_DIR")).join("../../docs/guides/extensions.md");
     let page = fs::read_to_string(page).unwrap();
     let (_, source) = page.split_once("```c\n").unwrap();
     compile(folder, "twice", source.split_once("```").unwrap().0)
@@ -285,7 +283,7 @@ async fn a_write_that_crashes_its_library_is_passed_over() {
     let mut again = Server::launch(&dir, &Addresses::free(), &words);
     assert_eq!(again.exit().await.code(), None);
 
-    // As docs/extensions.md says.
+    // As docs/guides/extensions.md says.
     fs::rename(dir.join("extensions"), dir.join("set-aside")).unwrap();
     let waiting = Server::launch(&dir, &Addresses::free(), &[]);
     let ready = waiting

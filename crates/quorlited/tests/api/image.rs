@@ -1,4 +1,4 @@
-//! The entry point of the container image: which flags the environment makes (docs/install.md).
+//! The entry point of the container image: which flags the environment makes (docs/operations/docker.md).
 
 use std::os::unix::fs::PermissionsExt;
 use std::path::Path;

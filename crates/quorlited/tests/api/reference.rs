@@ -59,7 +59,7 @@ fn configuration_page_is_current() {
     text += &ignored;
     text += &format_table_header("Unsupported rqlite flags", &["Flag", "Type", "Default", "Description"]);
     text += &unsupported;
-    check_page("configuration.md", &text);
+    check_page("docs/reference/configuration.md", &text);
 }
 
 #[test]
@@ -88,7 +88,7 @@ fn cli_page_is_current() {
             &capture_output(server, &[name, "--help"]),
         );
     }
-    check_page("cli.md", &text);
+    check_page("docs/reference/cli.md", &text);
 }
 
 #[test]
@@ -108,7 +108,7 @@ fn error_codes_page_is_current() {
         documented.insert(code.to_owned());
     }
     assert_eq!(documented, find_error_codes(), "update ErrorCode in openapi.yaml");
-    check_page("error-codes.md", &text);
+    check_page("docs/reference/error-codes.md", &text);
 }
 
 #[tokio::test]
@@ -135,12 +135,12 @@ async fn metrics_page_is_current() {
     }
     let mut text = format_table_header("Metrics", &["Name", "Type", "Labels", "Description"]);
     text.extend(rows);
-    check_page("metrics.md", &text);
+    check_page("docs/reference/metrics.md", &text);
 }
 
 /// Compares the generated part of a page with `generated`, or rewrites it if `UPDATE` is set.
 fn check_page(name: &str, generated: &str) {
-    let path = repository_root().join("docs/reference").join(name);
+    let path = repository_root().join(name);
     let page = fs::read_to_string(&path).unwrap();
     let (introduction, actual) = page.split_once(MARKER).expect("the page has no marker comment");
     if std::env::var_os("UPDATE").is_some() {
@@ -149,7 +149,7 @@ fn check_page(name: &str, generated: &str) {
     }
     assert!(
         actual == generated,
-        "docs/reference/{name} is stale: run `UPDATE=1 cargo test --workspace --test api --test it reference::`"
+        "{name} is stale: run `UPDATE=1 cargo test --workspace --test api --test it reference::`"
     );
 }
 

@@ -42,25 +42,33 @@ macro_rules! pages {
 }
 
 pages! {
-    api "docs/api.md"
-    backup "docs/backup.md"
-    changes "docs/changes.md"
-    clients "docs/clients.md"
-    clustering "docs/clustering.md"
-    disaster_recovery "docs/disaster-recovery.md"
-    extensions "docs/extensions.md"
-    large_tables "docs/large-tables.md"
-    lost_majority "docs/lost-majority.md"
-    migrating_from_rqlite "docs/migrating-from-rqlite.md"
-    operations "docs/operations.md"
-    proxy "docs/proxy.md"
     readme "README.md"
-    restart "docs/restart.md"
-    security "docs/security.md"
-    shell "docs/shell.md"
-    slow_queries "docs/slow-queries.md"
-    transactions "docs/transactions.md"
-    users "docs/users.md"
+    consistency "docs/concepts/consistency.md"
+    connection_strings "docs/connecting/connection-strings.md"
+    http "docs/connecting/http.md"
+    quick_start "docs/getting-started/quick-start.md"
+    tutorial "docs/getting-started/tutorial.md"
+    change_data_capture "docs/guides/change-data-capture.md"
+    client_failover "docs/guides/client-failover.md"
+    extensions "docs/guides/extensions.md"
+    migrating "docs/guides/migrating.md"
+    run_application "docs/guides/run.md"
+    schema_migrations "docs/guides/schema-migrations.md"
+    shell "docs/guides/shell.md"
+    testing "docs/guides/testing.md"
+    transactions "docs/guides/transactions.md"
+    access_control "docs/operations/access-control.md"
+    backup_and_restore "docs/operations/backup-and-restore.md"
+    clustering "docs/operations/clustering.md"
+    disaster_recovery "docs/operations/disaster-recovery.md"
+    monitoring "docs/operations/monitoring.md"
+    point_in_time_recovery "docs/operations/point-in-time-recovery.md"
+    read_replicas "docs/operations/read-replicas.md"
+    security "docs/operations/security.md"
+    tls "docs/operations/tls.md"
+    troubleshooting "docs/operations/troubleshooting.md"
+    upgrades "docs/operations/upgrades.md"
+    http_api "docs/reference/http-api.md"
 }
 
 fn root() -> PathBuf {
@@ -135,12 +143,13 @@ fn session(folder: &Path, script: &str) -> std::process::Output {
 
 #[test]
 fn every_page_with_commands_has_a_test() {
-    let folder = root().join("docs");
-    for entry in fs::read_dir(folder).unwrap() {
-        let name = entry.unwrap().file_name().into_string().unwrap();
-        let page = format!("docs/{name}");
-        if name.ends_with(".md") && !PAGES.contains(&page.as_str()) {
-            let parts = parts(&fs::read_to_string(root().join(&page)).unwrap()).unwrap();
+    let sections = fs::read_dir(root().join("docs")).unwrap();
+    let sections = sections.map(|entry| entry.unwrap().path()).filter(|path| path.is_dir());
+    for entry in sections.flat_map(|section| fs::read_dir(section).unwrap()) {
+        let path = entry.unwrap().path();
+        let page = path.strip_prefix(root()).unwrap().to_str().unwrap();
+        if page.ends_with(".md") && !PAGES.contains(&page) {
+            let parts = parts(&fs::read_to_string(&path).unwrap()).unwrap();
             assert!(parts.is_empty(), "{page} has commands: add it to the list above");
         }
     }

@@ -82,3 +82,20 @@ pets() {
   curl --silent --fail "${1-localhost:4001}/db/execute" --output /dev/null --data \
     '["CREATE TABLE pet(id INTEGER PRIMARY KEY, nick TEXT, weight REAL)", "INSERT INTO pet(nick, weight) VALUES(\"Momo\", 4.25), (\"Rex\", 9)"]'
 }
+
+# Stands in for Cargo, because the test has already built the programs. Like Cargo, `cargo run` puts only the server into
+# target/release, and `cargo build` adds the shell. scripts/readme-tour runs the same pages with the real Cargo.
+cargo() {
+  mkdir -p target/release
+  case $* in
+    'run --release -- '*)
+      ln -sf "$(type -P quorlited)" target/release/
+      quorlited "${@:4}"
+      ;;
+    'build --release') ln -sf "$(type -P quorlited)" "$(type -P quorlite)" target/release/ ;;
+    *)
+      echo "session.sh does not support: cargo $*" >&2
+      return 1
+      ;;
+  esac
+}

@@ -465,7 +465,7 @@ pub fn exclusively<T>(path: &Path, act: impl FnOnce(bool) -> T) -> T {
     act(uses.contains_key(path))
 }
 
-/// The files in which a node collects the chunks of each load, until it is loaded (docs/decisions/0003-load.md).
+/// The files in which a node collects the chunks of each load, until it is loaded (docs/internals/design-decisions.md#load-databases-through-the-log-in-chunks).
 ///
 /// Owns the files `db/load-…`, whatever they contain. The database records how many bytes of a file are valid ([`StoredLoad`]), in
 /// the transaction of the chunk. A file may be longer than that, never shorter.

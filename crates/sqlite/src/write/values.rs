@@ -1,7 +1,7 @@
 //! Binds values to the parameters of statements, and collects rows in memory.
 //!
 //! A text may have several statements. Each takes as many values as it has parameters, from left to right. Named values
-//! outside of that window are bound as well, where the statement has a parameter of that name. docs/api.md,
+//! outside of that window are bound as well, where the statement has a parameter of that name. docs/reference/http-api.md,
 //! "Statements", has examples.
 //!
 //! ```text

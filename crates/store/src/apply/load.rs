@@ -1,4 +1,4 @@
-//! Loads whole databases that arrive through the log (docs/decisions/0003-load.md), and replaces the current database.
+//! Loads whole databases that arrive through the log (docs/internals/design-decisions.md#load-databases-through-the-log-in-chunks), and replaces the current database.
 //!
 //! ```text
 //!  chunk ──► the file of the load, and the number of its valid bytes ──► committed with the transaction of the batch

@@ -277,7 +277,7 @@ pub struct ArchivedEntry {
     /// The entry's index.
     #[prost(uint64, tag = "2")]
     pub index: u64,
-    /// The entry's body (docs/formats.md, "An entry's body").
+    /// The entry's body (docs/internals/formats.md, "An entry's body").
     #[prost(bytes = "bytes", tag = "3")]
     pub body: Bytes,
 }
@@ -382,7 +382,7 @@ pub struct VerifiedContent {
     /// The entry's index.
     #[prost(uint64, tag = "1")]
     pub index: u64,
-    /// The hash (docs/formats.md, "The content hash").
+    /// The hash (docs/internals/formats.md, "The content hash").
     #[prost(fixed64, tag = "2")]
     pub hash: u64,
 }

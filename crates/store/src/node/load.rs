@@ -1,4 +1,4 @@
-//! Loads whole databases: piece by piece through the log, or around it into a lone node (docs/decisions/0003-load.md).
+//! Loads whole databases: piece by piece through the log, or around it into a lone node (docs/internals/design-decisions.md#load-databases-through-the-log-in-chunks).
 
 use std::path::PathBuf;
 use std::sync::Arc;

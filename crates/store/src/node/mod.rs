@@ -471,7 +471,7 @@ pub struct Confirmed {
 pub struct ContentHash {
     /// The applied index that the hashed transaction saw.
     pub index: u64,
-    /// XXH3 over the content; docs/formats.md, "The content hash".
+    /// XXH3 over the content; docs/internals/formats.md, "The content hash".
     pub hash: u64,
 }
 

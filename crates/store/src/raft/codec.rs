@@ -1,4 +1,4 @@
-//! Encodes entries, votes and memberships; drawn in docs/formats.md, "Consensus".
+//! Encodes entries, votes and memberships; drawn in docs/internals/formats.md, "Consensus".
 //!
 //! An entry's body is one kind byte and then a protobuf message. The log frames and checksums it; position and length
 //! stand in the log's frame, not here.

@@ -1,4 +1,4 @@
-//! Defines the messages between members on control, append and bulk streams. Drawn in docs/formats.md, "Peers".
+//! Defines the messages between members on control, append and bulk streams. Drawn in docs/internals/formats.md, "Peers".
 //!
 //! Each stream begins with an [`Open`] that names both ends. A node closes a stream that is addressed to another identity, so
 //! that a leader never appends to a wiped node at a known address by mistake.

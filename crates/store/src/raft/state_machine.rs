@@ -48,7 +48,7 @@ use crate::raft::{codec, membership};
 /// Advice for a node whose database is damaged while no other voter can send one.
 const DAMAGED_ALONE: &str = "no other node votes that could send its database, so this one may be the last copy: copy the data \
                              directory, then run `quorlited check --reindex` on it, which makes damaged indexes anew, and start the \
-                             node again; if that does not do, see docs/disaster-recovery.md";
+                             node again; if that does not do, see docs/operations/disaster-recovery.md";
 
 /// Number of entries in one SQLite transaction. Measurements showed that more of them get slower, because of their savepoints.
 pub(crate) const BATCH_ENTRIES_MAX: usize = 128;

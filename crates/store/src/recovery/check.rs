@@ -37,7 +37,7 @@ const UNREADABLE_MAX: usize = 10;
 const REJOIN: &str = "check the disk, then move the data directory away, keep it, and let the node join again with an empty one; \
                       a node that is alone starts with an empty one, and a backup is loaded into it";
 const REBUILD: &str = "nothing, if other nodes are sound: this one gets their database once a write meets the damage; a node that \
-                       is alone: `quorlited check --reindex` makes damaged indexes anew, see docs/disaster-recovery.md";
+                       is alone: `quorlited check --reindex` makes damaged indexes anew, see docs/operations/disaster-recovery.md";
 const REPLACE_FILE: &str = "check the disk, then restore this file from a copy of it, or move the data directory away, keep it, \
                             and let the node join again with an empty one";
 const OWN_LOG: &str = "put back this node's own log, or move the data directory away, keep it, and let the node join again with \

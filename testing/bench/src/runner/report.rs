@@ -1,4 +1,4 @@
-//! Prints the table, as Markdown for docs/performance.md and as JSON for programs.
+//! Prints the table, as Markdown for docs/concepts/performance.md and as JSON for programs.
 
 use std::fmt::Write as _;
 

@@ -1,6 +1,6 @@
 //! Sends requests over HTTP, to any node, which forwards them if it must.
 //!
-//! It believes the API's answers as `docs/api.md` has them. Who did the work is another node's leader as a rule, so that
+//! It believes the API's answers as `docs/reference/http-api.md` has them. Who did the work is another node's leader as a rule, so that
 //! an answer is doubtful while any database may be damaged.
 
 use std::time::Duration;

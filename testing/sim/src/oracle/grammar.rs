@@ -84,7 +84,7 @@ pub struct Draft {
 pub struct Grammar {
     pub(super) chance: Chance,
     pub(super) model: Model,
-    /// A definition is being made: `changes()` within a trigger is another one (docs/compatibility.md).
+    /// A definition is being made: `changes()` within a trigger is another one (docs/reference/compatibility.md).
     pub(super) is_defining: bool,
     /// Virtual tables come.
     pub(super) has_modules: bool,

@@ -48,7 +48,7 @@ pub struct Plain {
     draws: Arc<Mutex<Stream>>,
     clock_us: i64,
     /// `changes()` after the last statement that sets it. The connection's own is also set by what modules of virtual
-    /// tables do for themselves, which replies do not show (docs/compatibility.md).
+    /// tables do for themselves, which replies do not show (docs/reference/compatibility.md).
     changes: std::cell::Cell<i64>,
     /// Requests with a key that have run.
     keys: BTreeMap<String, u64>,
@@ -155,7 +155,7 @@ impl Plain {
         if !write.atomic || write.statements.len() == 1 {
             let by_itself = |text| {
                 let outcome = self.by_itself(text, write.kind());
-                // It ends with what commits (docs/compatibility.md).
+                // It ends with what commits (docs/reference/compatibility.md).
                 self.say("PRAGMA defer_foreign_keys = OFF");
                 outcome
             };
@@ -286,7 +286,7 @@ impl Plain {
         on.unwrap_or(self.foreign_keys)
     }
 
-    /// Drops a table, unless that changes what other tables hold (docs/compatibility.md).
+    /// Drops a table, unless that changes what other tables hold (docs/reference/compatibility.md).
     fn drop_table(&self, table: &str, statement: &mut Statement<'_>, kind: Kind) -> Result<OutcomeKind, Failed> {
         // Within a transaction a refusal undoes that.
         let is_alone = self.connection.is_autocommit();
@@ -342,7 +342,7 @@ impl Plain {
         }
     }
 
-    /// VACUUM leaves a number without meaning in `last_insert_rowid()`, which we do not show (docs/compatibility.md): the
+    /// VACUUM leaves a number without meaning in `last_insert_rowid()`, which we do not show (docs/reference/compatibility.md): the
     /// one before it is put back, at the price of another in `total_changes()`.
     fn vacuum(&self) -> Result<OutcomeKind, Failed> {
         let last = self.connection.last_insert_rowid();

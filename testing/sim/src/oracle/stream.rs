@@ -1,4 +1,4 @@
-//! Computes the random stream of an entry from its description (docs/formats.md, "The random stream of a write").
+//! Computes the random stream of an entry from its description (docs/internals/formats.md, "The random stream of a write").
 //!
 //! Shares no line with production, which takes it from a crate: a stream that changed with that crate would show here.
 
