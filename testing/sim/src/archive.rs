@@ -49,13 +49,18 @@ pub async fn run(world: Arc<World>) {
     }
     let mut chance = Chance::new(world.plan.seed, "archive");
     let mut archive = None;
+    let mut is_first_archive = true;
     loop {
         tokio::time::sleep(chance.millis(100, 1_500)).await;
         if world.was_damaged() {
             return;
         }
         let Some((_, leader)) = world.leader() else { continue };
-        let kept = archive.take().or_else(|| copy(&leader));
+        let kept = match archive.take() {
+            Some(kept) => Some(kept),
+            None if std::mem::take(&mut is_first_archive) => start_from_initial_backup(&world, &leader).await,
+            None => copy(&leader),
+        };
         archive = match kept {
             Some(kept) => follow(kept, &leader).await,
             None => None,
@@ -76,6 +81,22 @@ pub async fn run(world: Arc<World>) {
             archive.check_time(&world, index, hash);
         }
     }
+}
+
+/// Starts an archive at entry 0, as the archiver of a new cluster does, so that replays cover the entire log. Returns
+/// `None` if the log has been compacted or the node is crashing.
+async fn start_from_initial_backup(world: &World, leader: &Running) -> Option<Archive> {
+    let scratch = world.scratch.join("initial-backup");
+    std::fs::create_dir_all(&scratch).ok()?;
+    let cluster = leader.node.status().cluster;
+    let database = leader.node.build_initial_backup(scratch).await.ok()??;
+    leader.life.is_alive().then_some(Archive {
+        cluster,
+        copy: (0, database),
+        latest_us: 0,
+        segments: Vec::new(),
+        known: Vec::new(),
+    })
 }
 
 /// Begins with a copy; `None` while there can be none: a load is under way, or the node is about to die.
